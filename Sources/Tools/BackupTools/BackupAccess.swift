@@ -21,6 +21,9 @@ package struct BackupAccess: Sendable {
         "Restore the newest point up to this time, such as 2026-11-21T10:15:30Z (UTC unless it has "
             + "a zone). A time after the newest point is rejected. Default: the newest point."
     )
+    package static let acceptLossFlag = Flag(
+        "accept-loss", .value("regex"),
+        "Restore although the topics that match lack records that an earlier point has.")
 
     /// The number of 16 MiB S3 parts in a full backup object, which is slightly larger than 32 MiB.
     private static let partsPerObject = 3
@@ -80,14 +83,19 @@ package struct BackupAccess: Sendable {
         try await result(of: operation).mapError { ToolFailure.failed($0.description) }.get()
     }
 
-    /// Finds the restore point that `--time` selects.
-    func findPoint(_ arguments: Arguments) async throws(ToolFailure) -> LocatedPoint {
-        let time = try arguments.value(Self.timeFlag.name).map { text throws(ToolFailure) in
+    /// Returns the value of `--time`.
+    static func requestedTime(_ arguments: Arguments) throws(ToolFailure) -> Timestamp? {
+        try arguments.value(timeFlag.name).map { text throws(ToolFailure) in
             guard let time = TimestampFormat.parse(text) else {
                 throw .usage("--time must have the form 2026-11-21T10:15:30Z, but it is \(text).")
             }
             return time
         }
+    }
+
+    /// Finds the restore point that `--time` selects.
+    func findPoint(_ arguments: Arguments) async throws(ToolFailure) -> LocatedPoint {
+        let time = try Self.requestedTime(arguments)
         return try await perform { $0.findPoint(at: time, then: $1) }
     }
 

@@ -95,11 +95,21 @@ package enum BackupCommand: Tool {
                 "objects": chain.sizes.count, "bytes": chain.sizes.reduce(0, +) as Int64,
             ]
         }
+        let verdict = RestoreVerdict(newest)
+        let contents = verdict.topics.map { topic -> JSONValue in
+            [
+                "topic": topic.name.text, "partitions": topic.partitionCount,
+                "offsets": topic.offsetCount,
+            ]
+        }
+        let losses: [JSONValue] = verdict.losses.map(\.json)
+        let timeline: [JSONValue] = newest.state.timeline.events.map(\.json)
         return [
             "clusterId": newest.manifest.clusterID, "chains": entries,
             "newest": newest.time.iso8601,
             "topics": newest.topicCount, "partitions": newest.partitions.count,
-            "groups": newest.groupCount, "omissions": newest.state.omissions,
+            "groups": newest.groupCount, "omissions": verdict.warnings, "contents": contents,
+            "losses": losses, "timeline": timeline,
         ]
     }
 
@@ -112,12 +122,18 @@ package enum BackupCommand: Tool {
                 String(head.pointCount), TextFormatting.size(chain.sizes.reduce(0, +)),
             ]
         }
-        let table = [["CHAIN", "FROM", "TO", "POINTS", "SIZE"]] + rows
-        let widths = (0..<5).map { column in TextTable.width(table.map { $0[column] }, least: 7) + 1
-        }
-        return ["Backup of cluster \(newest.manifest.clusterID)"]
-            + TextTable.lines(table, widths: widths)
-            + ["The newest point has \(newest.summary)."] + newest.warnings
+        var lines = ["Backup of cluster \(newest.manifest.clusterID)"]
+        lines += TextTable.fitted([["CHAIN", "FROM", "TO", "POINTS", "SIZE"]] + rows)
+        let events = newest.state.timeline.events
+        if !events.isEmpty { lines += ["Timeline:"] + events.map { "  \($0.sentence)" } }
+        return lines + verdictLines(of: newest)
+    }
+
+    private static func verdictLines(of newest: RestorePoint) -> [String] {
+        let verdict = RestoreVerdict(newest)
+        let consent = "A restore of this point needs --\(BackupAccess.acceptLossFlag.name)."
+        return ["The newest point has \(newest.summary)."] + verdict.lines
+            + (verdict.losses.isEmpty ? [] : [consent])
     }
 
     // MARK: verify
@@ -126,48 +142,55 @@ package enum BackupCommand: Tool {
         async throws(ToolFailure) -> Int32
     {
         var code = ExitCode.success
+        var newest: (chain: ChainListing, sequence: Int64)?
         for chain in try await chains(of: backup) {
-            do { try await verify(chain, of: backup, output) } catch {
+            do throws(ToolFailure) {
+                if let head = try await verify(chain, of: backup, output), head.pointCount > 0 {
+                    newest = (chain, head.newestPointSequence)
+                }
+            } catch {
                 guard case .failed(let reason) = error else { throw error }
                 output.error("Chain \(chain.number): \(reason)")
                 code = ExitCode.failure
             }
         }
+        guard code == ExitCode.success, let newest else { return code }
+        let found = try await backup.perform {
+            $0.loadPoint(newest.sequence, of: newest.chain, then: $1)
+        }
+        for line in verdictLines(of: found.point) { output.line(line) }
         return code
     }
 
+    /// Verifies a chain, and returns its last manifest.
     private static func verify(
         _ chain: ChainListing, of backup: BackupAccess, _ output: ToolOutput
-    ) async throws(ToolFailure) {
+    ) async throws(ToolFailure) -> ObjectManifest? {
         let total = chain.sizes.reduce(0, +)
-        var progress = ProgressIndicator(ofBytes: total, on: output)
-        defer { progress.clear() }
-        var coverage = OffsetCoverage()
-        var (bytes, points, newest): (Int64, Int64, Timestamp) = (0, 0, .none)
-        try await backup.forEachObject(
-            0..<Int64(chain.sizes.count), of: chain, chunks: { _ in true }
-        ) {
-            object throws(ToolFailure) in
-            do throws(BackupError) {
-                try coverage.check(object.manifest, chunks: object.chunks)
-            } catch {
-                throw .failed(error.naming(nearestPoint: newest).description)
+        let (coverage, head): (OffsetCoverage, ObjectManifest?) = try await backup.perform {
+            location, then in
+            var progress = ProgressIndicator(ofBytes: total, on: output)
+            var bytes: Int64 = 0
+            location.verify(chain, before: Int64(chain.sizes.count)) { size in
+                bytes += size
+                progress.report(bytes: bytes, "chain \(chain.number)")
+            } then: {
+                progress.clear()
+                then($0.map { ($0.coverage, $0.head) })
             }
-            (points, newest) = (object.manifest.pointCount, object.manifest.newestPointTime)
-            bytes += chain.sizes[Int(object.manifest.name.sequence)]
-            progress.report(bytes: bytes, "chain \(chain.number)")
         }
         if let missing = chain.missingObject {
+            let newest = head?.newestPointTime ?? .none
             throw .failed(BackupError.missing(missing).naming(nearestPoint: newest).description)
         }
-        progress.clear()
         for (partition, offsets) in coverage.missed {
             output.line(
                 "Warning: \(BackupSession.Notice.recordsMissed(partition, offsets).sentence)")
         }
         output.line(
             "Chain \(chain.number) is intact: \(chain.sizes.count) objects, \(TextFormatting.size(total)), "
-                + "\(coverage.batchCount) batches, \(points) restore points.")
+                + "\(coverage.batchCount) batches, \(head?.pointCount ?? 0) restore points.")
+        return head
     }
 }
 
@@ -176,8 +199,6 @@ extension RestorePoint {
         "\(counted(topicCount, "topic")), \(counted(partitions.count, "partition")) and the "
             + "offsets of \(counted(groupCount, "group"))"
     }
-
-    var warnings: [String] { state.omissions.map { "Warning: \($0)" } }
 }
 
 extension BackupSession.Notice {

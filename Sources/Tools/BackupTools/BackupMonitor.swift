@@ -12,6 +12,8 @@ internal import TextFormats
 final class BackupMonitor: Sendable {
     private struct State {
         var newestPointTime: Timestamp?
+        /// The time of the newest point on the monotonic clock, or the start of the process if there is no point yet.
+        var ageOrigin = SystemClock.monotonic()
         var partitionCount = 0
         var omissions: [String] = []
         /// The last failure since the newest restore point.
@@ -29,7 +31,6 @@ final class BackupMonitor: Sendable {
 
     private let url: String
     private let interval: Duration
-    private let startTime = SystemClock.wall()
     private let state = Mutex(State())
     private let log = Logging(
         clock: { SystemClock.wall() }, sink: { HostProcess.writeError($0 + "\n") }
@@ -59,6 +60,10 @@ final class BackupMonitor: Sendable {
                         "restorePointWritten", ["time": time.iso8601, "partitions": partitionCount])
                     state.pointLogTime = time
                 }
+                let age = max(.zero, SystemClock.wall() - time)
+                let origin = SystemClock.monotonic() - age
+                state.ageOrigin =
+                    state.newestPointTime == nil ? origin : max(origin, state.ageOrigin)
                 state.newestPointTime = max(time, state.newestPointTime ?? time)
                 (state.partitionCount, state.omissions, state.problem) = (
                     partitionCount, omissions, nil
@@ -83,8 +88,7 @@ final class BackupMonitor: Sendable {
 
     func response(to request: HTTPRequest) -> HTTPResponse {
         let state = state.withLock { $0 }
-        let ageMs = max(
-            0, (SystemClock.wall() - (state.newestPointTime ?? startTime)).inMilliseconds)
+        let ageMs = (SystemClock.monotonic() - state.ageOrigin).inMilliseconds
         switch request.segments {
         case ["metrics"]:
             let samples = [

@@ -17,7 +17,8 @@ package struct ClusterRestore: Sendable {
     private let plan: RestorePlan
     private let host: ToolContext
 
-    /// Finds the restore point that `arguments` select, and plans the new cluster.
+    /// Finds the restore point that `arguments` select, prints its verdict, and plans the new cluster. Throws if the
+    /// point has a loss that `arguments` do not accept.
     package init(
         url: String, brokers: Set<BrokerID>, replicationFactor: Int? = nil, _ arguments: Arguments,
         on host: ToolContext
@@ -35,13 +36,12 @@ package struct ClusterRestore: Sendable {
         host.output.line(
             "Restore point \(point.time.iso8601) of cluster \(point.manifest.clusterID): \(point.summary)."
         )
-        for warning in point.warnings { host.output.line(warning) }
         for case .config(let config) in point.settings where !config.isSupported {
             host.output.line(
                 "Warning: The unknown config \(config.name) of \(config.resourceName) is not restored."
             )
         }
-        host.output.flush()
+        try RestoreVerdict(point).printAndRequireAcceptance(arguments, host.output)
     }
 
     /// The ID of the new cluster, unless the user chooses an ID.
@@ -105,14 +105,15 @@ package struct ClusterRestore: Sendable {
         )
     }
 
-    /// Prints the node's partitions and the space that they need, and changes nothing.
+    /// Reads what the restore would read, prints the node's partitions and their sizes, and changes nothing.
     func printPlan(_ formatter: StorageFormatter, logDirectories: [String])
         async throws(ToolFailure)
     {
         let restore = try prepare(formatter, logDirectories)
         let isNeeded = restore.neededChunks
         var sizes: [LogID: Int64] = [:]
-        try await backup.forEachObject(restore.sequences, of: source.chain) { object in
+        try await backup.forEachObject(restore.sequences, of: source.chain, chunks: isNeeded) {
+            object in
             for chunk in object.manifest.chunks where isNeeded(chunk) {
                 sizes[chunk.log, default: 0] += Int64(chunk.size)
             }
@@ -130,9 +131,7 @@ package struct ClusterRestore: Sendable {
                 TextFormatting.size(size),
             ])
         }
-        let widths = (0..<5).map { column in TextTable.width(rows.map { $0[column] }, least: 8) + 1
-        }
-        for line in TextTable.lines(rows, widths: widths) { host.output.line(line) }
+        for line in TextTable.fitted(rows) { host.output.line(line) }
         for directory in logDirectories {
             host.output.line(
                 "\(directory) needs \(TextFormatting.size(needed[directory] ?? 0)) of free space.")

@@ -29,7 +29,7 @@ package enum RestoreCommand: Tool {
             Flag(
                 "from", .value("url"), "The backup: s3://bucket/prefix or file:///path.",
                 isRequired: true),
-            BackupAccess.timeFlag, BackupAccess.keyFlag,
+            BackupAccess.timeFlag, BackupAccess.keyFlag, BackupAccess.acceptLossFlag,
             Flag("dry-run", "Print the plan and the space that it needs, and change nothing."),
             Flag(
                 "replication-factor", .value("number"),
@@ -64,6 +64,11 @@ package enum RestoreCommand: Tool {
         let restore = try await ClusterRestore(
             url: url, brokers: brokers, replicationFactor: factor, arguments, on: host)
         formatter.clusterID = arguments.value("cluster-id") ?? restore.clusterID
+        let hasOtherNodes =
+            brokers.union(voters(node, formatter)) != [node.nodeID] || !node.isController
+        if hasOtherNodes, formatter.clusterID != restore.clusterID {
+            try requireExactTime(of: restore, arguments, host.output)
+        }
         let logDirectories = node.isBroker ? node.logDirectories : []
         guard !arguments.has("dry-run") else {
             try await restore.printPlan(formatter, logDirectories: logDirectories)
@@ -71,7 +76,7 @@ package enum RestoreCommand: Tool {
         }
         try await restore.restoreNode(formatter, logDirectories: logDirectories)
         host.output.line("The new cluster has the ID \(formatter.clusterID).")
-        if brokers != [node.nodeID] || !node.isController {
+        if hasOtherNodes {
             let list = brokers.sorted().map { String($0.rawValue) }.joined(separator: ",")
             host.output.line(
                 "Restore every other node with: --time \(restore.time.iso8601) --brokers \(list)")
@@ -79,11 +84,34 @@ package enum RestoreCommand: Tool {
         return ExitCode.success
     }
 
+    /// Requires that `--time` names the point. A chosen cluster ID does not keep nodes from different points apart, and
+    /// without `--time`, each node would restore the point that is the newest at that moment.
+    private static func requireExactTime(
+        of restore: ClusterRestore, _ arguments: Arguments, _ output: ToolOutput
+    ) throws(ToolFailure) {
+        let time = "--time \(restore.time.iso8601)"
+        guard try BackupAccess.requestedTime(arguments) == restore.time else {
+            throw .failed(
+                "Nothing was restored, because --cluster-id needs the exact time of a point. Nodes with the "
+                    + "same cluster ID would form a cluster even if they had different points. Pass \(time) "
+                    + "on every node, or omit --cluster-id.")
+        }
+        output.line(
+            "Warning: With --cluster-id, the nodes cannot detect that they were restored differently. Pass "
+                + "\(time), and the same --brokers and --replication-factor, on every node.")
+    }
+
+    private static func voters(
+        _ node: NodeConfiguration, _ formatter: StorageFormatter
+    ) -> Set<BrokerID> {
+        Set(node.staticVoters.map(\.id) + formatter.initialControllers.map(\.id))
+    }
+
     private static func brokers(
         _ arguments: Arguments, _ node: NodeConfiguration, _ formatter: StorageFormatter
     ) throws(ToolFailure) -> Set<BrokerID> {
         guard let text = arguments.value("brokers") else {
-            let voters = Set(node.staticVoters.map(\.id) + formatter.initialControllers.map(\.id))
+            let voters = Self.voters(node, formatter)
             guard node.isBroker, voters.contains(node.nodeID) else {
                 throw .usage(
                     "Pass the node IDs of all brokers of the new cluster, such as --brokers 1,2,3.")

@@ -61,6 +61,8 @@ struct TopicRestore {
     }
 
     func run(replicationFactor: Int?) async throws(ToolFailure) {
+        try RestoreVerdict(source.point, topic: topic)
+            .printAndRequireAcceptance(arguments, host.output)
         host.output.line(
             "Restoring \(partitions.count) partitions of \(topic) as \(target) "
                 + "with --time \(source.point.time.iso8601)."

@@ -79,6 +79,21 @@ class Contents(OneBroker):
         )
         self.assertIn("agree", self.admin("verify", cluster=target))
 
+    def test_a_restored_topic_keeps_the_configs_that_it_inherited_from_the_source_broker(self):
+        node = self.source.nodes[1]
+        node.terminate()
+        node.write_config(log_retention_ms=-1, message_max_bytes=5_000_000)
+        self.start_restored(self.source)
+        self.back_up(self.source)
+        node.kill()
+        target = self.cluster(1)
+        target.nodes[1].write_config(log_retention_ms=1000, log_retention_bytes=1, log_cleanup_policy="compact")
+        self.restore(target)
+        self.start_restored(target)
+        described = self.admin("topics", "--describe", "--topic=orders", cluster=target)
+        for config in ("retention.ms=-1", "retention.bytes=-1", "cleanup.policy=delete", "max.message.bytes=5000000"):
+            self.assertIn(config, described)
+
     def test_group_configs_are_restored_and_are_not_applied_to_a_topic_of_the_same_name(self):
         config = "consumer.session.timeout.ms=51000"
         groups = [["--entity-type=groups", f"--entity-name={name}"] for name in ("billing", "orders")]
@@ -141,6 +156,8 @@ class Contents(OneBroker):
         self.assertEqual(backup.wait(LIMIT), 0)
 
         topic = ["restore", "--from", self.url, "--bootstrap-server", self.source.bootstrap, "--topic", "orders"]
+        self.assertIn("lacks records of orders", self.refused(*topic, "--as", "newest"))
+        topic += ["--accept-loss", "orders"]
         self.tool(*topic, "--as", "newest")
         self.assertEqual([record[2] for record in read(self.source, "newest")], [b"recreated0", b"recreated1"])
         self.assertIn("already exists", self.refused(*topic, "--as", "newest"))
@@ -222,6 +239,13 @@ class Contents(OneBroker):
         self.assertEqual(identifiers[0], identifiers[1])
         self.assertNotEqual(identifiers[1], identifiers[2])
 
+    def test_a_chosen_cluster_id_needs_the_exact_time_of_a_point_on_every_node(self):
+        self.back_up(self.source)
+        newest, target, identifier = self.listing()["newest"], self.cluster(3), "4L6g3nShT-eMCtK--X86sw"
+        restore = ["restore", "--from", self.url, "-c", target.nodes[1].config, "--cluster-id", identifier]
+        self.assertIn(f"Pass --time {newest} on every node", self.refused(*restore))
+        self.assertIn(f"has the ID {identifier}", self.restore(target, "--cluster-id", identifier, "--time", newest))
+
     def test_a_repeated_restore_reads_only_the_new_objects(self):
         self.fill("orders", "large", size=50_000)
         self.back_up(self.source)
@@ -298,7 +322,54 @@ class ChangedHistory(OneBroker):
         back_up()
         expected = read(self.source, "orders")
         self.assertEqual(expected[10], (10, None, b"new0"))
-        self.assertEqual(read(self.replace_source("--time", self.listing()["newest"]), "orders"), expected)
+        listing = self.listing()
+        self.assertEqual([loss["event"] for loss in listing["losses"]], ["rewound"])
+        target = self.replace_source("--time", listing["newest"], "--accept-loss", "orders")
+        self.assertEqual(read(target, "orders"), expected)
+
+    def test_every_command_reports_the_records_that_a_reformatted_cluster_has_lost(self):
+        self.back_up(self.source)
+        before = self.listing()["newest"]
+        node = self.source.nodes[1]
+        node.kill()
+        shutil.rmtree(node.properties["log.dirs"])
+        self.source.start(LIMIT)
+        self.source.create_topic("orders", 2)
+        self.fill("orders", "after", 1)
+        self.back_up(self.source)
+        target = self.cluster(1).nodes[1]
+        restore = ["restore", "--from", self.url, "-c", target.config]
+        inspections = [["backup", name, "--from", self.url] for name in ("list", "verify")]
+        results = [self.tool(*command, check=False) for command in (*inspections, restore, [*restore, "--dry-run"])]
+        self.assertEqual([done.returncode for done in results], [0, 0, 1, 1])
+        for done in results:
+            self.assertRegex(done.stdout, rf"orders +2 +1\nWarning: orders was deleted.* 10 offsets.*--time {before}")
+        self.assertRegex(results[0].stdout, "(?s)Timeline:.*\n  orders was deleted and created again")
+        copy = ["--nodes", "1", "--base-port", str(PORT_BASE + 70), "--dir", os.path.join(self.scratch, "copy")]
+        self.assertIn("--accept-loss 'orders'", self.refused("up", *copy, "--restore", self.url))
+        self.assertIn("--accept-loss 'orders'", self.refused(*restore, "--accept-loss", "other"))
+        self.assertFalse(os.path.exists(target.properties["log.dirs"]))
+        self.assertNotIn("Warning", self.tool(*restore, "--time", before).stdout)
+        self.tool(*restore, "--accept-loss", "orders")
+
+    def test_the_verdict_needs_only_the_objects_since_the_last_checkpoint(self):
+        self.back_up(self.source)
+        self.admin("topics", "--delete", "--topic=orders")
+        backup = self.start_backup(self.source)
+        self.until("a second checkpoint", lambda: len(self.objects()) > 66)
+        backup.terminate()
+        backup.wait(LIMIT)
+        for path in self.objects()[:64]:
+            os.truncate(path, 0)
+        self.assertEqual([(loss["topic"], loss["offsets"]) for loss in self.listing()["losses"]], [("orders", 10)])
+
+    def test_a_new_chain_reports_the_losses_of_the_previous_chain(self):
+        self.back_up(self.source)
+        self.admin("topics", "--delete", "--topic=orders")
+        time.sleep(1)
+        self.back_up(self.source, "--retention", "PT1S")
+        listing = self.listing()
+        self.assertEqual((len(listing["chains"]), [loss["event"] for loss in listing["losses"]]), (2, ["removed"]))
 
     def test_a_resumed_backup_detects_a_broker_that_has_returned_from_a_snapshot(self):
         self.reuse_offsets(lambda: self.back_up(self.source))

@@ -1,6 +1,7 @@
 """Bad input to backup and restore. Each error names its reason and the nearest restore point."""
 
 import base64
+import datetime
 import os
 import pathlib
 import re
@@ -58,6 +59,7 @@ class BadInput(OneBroker):
         first, restore = self.two_points()
         self.change(self.objects()[-1], lambda content: content.__setitem__(-1, content[-1] ^ 1))
         self.assertRegex(self.refused("backup", "verify", "--from", self.url), f"is corrupt.*{first}")
+        self.assertRegex(self.refused(*restore, "--dry-run"), f"is corrupt.*{first}")
         self.assertRegex(self.refused(*restore), f"is corrupt.*{first}")
         self.assertIn("a restore has not finished", self.refused("server-start", self.node.config))
         self.assertIn(
@@ -73,6 +75,54 @@ class BadInput(OneBroker):
         shutil.move(last, last[:-1] + "2")
         for command in (restore, ["backup", "verify", "--from", self.url]):
             self.assertRegex(self.refused(*command), f"000000000001 is missing.*{first}")
+
+    def test_every_command_rejects_a_chain_that_was_merged_from_two_copies(self):
+        self.back_up(self.source)
+        fork = os.path.join(self.scratch, "fork")
+        shutil.copytree(self.path, fork)
+        self.fill("orders", "b")
+        self.back_up(self.source)
+        intact = self.listing()["newest"]
+        for prefix in "cd":
+            self.fill("orders", prefix)
+            self.tool("backup", "run", "--bootstrap-server", self.source.bootstrap, "--to", f"file://{fork}", "--once")
+        shutil.copy(max(pathlib.Path(fork).glob("chain-*/*")), os.path.dirname(self.objects()[0]))
+        node = self.cluster(1).nodes[1]
+        restore = ["restore", "--from", self.url, "-c", node.config]
+        inspections = [["backup", name, "--from", self.url] for name in ("list", "verify")]
+        for command in (*inspections, restore, [*restore, "--dry-run"]):
+            self.assertRegex(self.refused(*command), f"offsets of orders-0 are missing.*{intact}")
+        self.assertFalse(os.path.exists(node.properties["log.dirs"]))
+        self.tool(*restore, "--time", intact)
+
+    def postdate_newest_point(self):
+        """Changes the last object as if the backup's clock had been one day ahead."""
+
+        def encode(milliseconds):
+            return bytes((milliseconds << 1 >> 7 * index) & 0x7F | (0x80 if index < 5 else 0) for index in range(6))
+
+        def edit(content):
+            end = 35 + struct.unpack(">i", content[23:27])[0]
+            content[35:end] = content[35:end].replace(encode(newest), encode(newest + 86_400_000))
+            content[31:35] = struct.pack(">I", crc32c(bytes(content[35:end])))
+
+        newest = round(datetime.datetime.fromisoformat(self.listing()["newest"]).timestamp() * 1000)
+        self.change(self.objects()[-1], edit)
+
+    def test_a_time_is_rejected_if_the_clock_of_the_backup_was_set_back_to_an_earlier_time(self):
+        self.back_up(self.source)
+        first = self.listing()["newest"]
+        self.back_up(self.source)
+        self.postdate_newest_point()
+        self.fill("orders", "b")
+        self.back_up(self.source)
+        wanted, moment = self.listing()["newest"], datetime.datetime.now(datetime.UTC).isoformat("T", "milliseconds")
+        self.fill("orders", "garbage")
+        self.back_up(self.source)
+        self.assertEqual([event["event"] for event in self.listing()["timeline"]], ["clockSetBack"])
+        restore = ["restore", "--from", self.url, "-c", self.cluster(1).nodes[1].config, "--dry-run", "--time"]
+        self.assertRegex(self.refused(*restore, moment), f"is ambiguous.*--time {wanted}.*--time {first}")
+        self.assertRegex(self.tool(*restore, wanted).stdout, "orders +2 +20\n")
 
     def raise_format(self, path):
         def edit(content):
@@ -91,7 +141,7 @@ class BadInput(OneBroker):
         restore = ["restore", "--from", self.url, "-c", self.cluster(1).nodes[1].config]
         run = ["backup", "run", "--bootstrap-server", self.source.bootstrap, "--to", self.url, "--once"]
         for command in (restore, [*restore, "--time", times[4]], ["backup", "verify", "--from", self.url], run):
-            self.assertRegex(self.refused(*command), f"has backup format 2.*nearest point.*{times[1]}")
+            self.assertRegex(self.refused(*command), f"has backup format 3.*nearest point.*{times[1]}")
         self.tool(*restore, "--time", times[1])
 
     def test_the_nearest_point_is_in_the_previous_chain_if_the_first_object_of_a_chain_is_corrupt(self):
@@ -106,6 +156,17 @@ class BadInput(OneBroker):
             self.change(path, lambda content: content.__setitem__(index, content[index] ^ 1))  # noqa: B023
             self.assertRegex(self.refused(*restore), f"is corrupt.*nearest point.*{older['to']}")
         self.tool(*restore, "--time", older["to"])
+
+    def test_retention_keeps_the_older_chain_if_the_current_chain_is_damaged(self):
+        self.back_up(self.source)
+        time.sleep(1)
+        self.back_up(self.source, "--retention", "PT1S")
+        older = self.objects()[0]
+        path = next(path for path in self.objects() if "chain-000002" in path)
+        self.change(path, lambda content: content.__setitem__(-1, content[-1] ^ 1))
+        time.sleep(1)
+        self.assertRegex(self.back_up(self.source, "--retention", "PT1S").stderr, "Older chains are kept.*is corrupt")
+        self.assertEqual(self.objects()[0], older)
 
     def test_a_directory_that_is_not_empty_is_rejected_and_the_error_names_the_selected_point(self):
         first, restore = self.two_points()

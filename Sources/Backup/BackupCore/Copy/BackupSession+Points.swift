@@ -96,8 +96,10 @@ extension BackupSession {
     ///   - fetchedOffsets: The committed offsets that were fetched from the group coordinators before the attempt. They
     ///     are used only if `readsOffsetsTopic` is false.
     ///   - time: A time after the last sweep, so that the point contains nothing that was written later.
+    ///   - interval: The configured time between two points, from which the timeline derives the outages.
     package mutating func commit(
-        _ candidate: Candidate, fetchedOffsets: [GroupPartition: GroupOffset], time: Timestamp
+        _ candidate: Candidate, fetchedOffsets: [GroupPartition: GroupOffset], time: Timestamp,
+        interval: Duration
     ) {
         state.cuts = candidate.cuts
         state.groupOffsets = (readsOffsetsTopic ? candidate.groupOffsets : fetchedOffsets).filter {
@@ -123,6 +125,6 @@ extension BackupSession {
                     + "records. An exactly-once application may process records again after a restore."
             )
         }
-        pendingPointTime = max(time, head.newestPointTime + .milliseconds(1))
+        pendingPoint = (time, interval)
     }
 }

@@ -39,7 +39,7 @@ package struct BackupSession {
         case topicRemoved(Identifier)
     }
 
-    /// The number of objects from one checkpoint to the next. Loading a state reads at most this many manifests.
+    /// The number of objects from one checkpoint to the next. Loading a state reads about this many manifests at most.
     static let checkpointInterval: Int64 = 64
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
@@ -59,8 +59,13 @@ package struct BackupSession {
     package private(set) var partitions: [TopicPartition] = []
     var deniedTopics: Set<Identifier> = []
     var attempt: Attempt?
-    /// The time of the restore point that the next object will hold, or nil if that object will hold no restore point.
-    var pendingPointTime: Timestamp?
+    /// The restore point that the next object will hold: the reading of the clock, and the configured interval.
+    var pendingPoint: (clockTime: Timestamp, interval: Duration)?
+    /// The point with which the next point is compared. Until this chain has a point, the caller provides the newest
+    /// point of the previous chain. The caller also provides the point of a chain that is continued.
+    package var previousPoint: WrittenPoint?
+    /// The logs that were replaced since the previous point, because compaction overtook the backup.
+    private var compactedLogs: Set<LogID> = []
     /// Whether this process has completed a copy pass.
     private var hasCaughtUp = false
     /// The first log ID that this process assigns. The copies of the logs with lower IDs were started by an earlier
@@ -88,7 +93,8 @@ package struct BackupSession {
         storedState = state
         for (id, log) in state.logs {
             trackers[log.partition] = LogTracker(
-                log, progress: state.progress[id], lastBatch: state.lastBatches[id])
+                log, progress: state.progress[id], lastBatch: state.lastBatches[id],
+                logStartOffset: state.cuts[id]?.offsets.lowerBound ?? .zero)
             logIDs[log.partition] = id
         }
         partitions = trackers.keys.sorted()
@@ -173,6 +179,9 @@ package struct BackupSession {
 
     private mutating func copyAgain(_ log: ArchivedLog, because notice: Notice, now: Timestamp) {
         notices.append(notice)
+        if notice == .compactedAhead(log.partition), let id = logIDs[log.partition] {
+            compactedLogs.insert(id)
+        }
         startCopy(of: log.partition, log.topicID, log.replicationFactor, now: now)
         trackers[log.partition]?.isRepeatedCopy = notice == .compactedAhead(log.partition)
     }
@@ -330,17 +339,29 @@ package struct BackupSession {
         let sequence = head.name.sequence + 1
         head.name = ObjectName(chain: head.name.chain, sequence: sequence)
         if sequence % Self.checkpointInterval == 0 { head.checkpointSequence = sequence }
-        if let time = pendingPointTime {
-            if head.pointCount == 0 { head.firstPointTime = time }
-            (head.newestPointTime, head.newestPointSequence) = (time, sequence)
-            head.pointCount += 1
+        if let pendingPoint {
+            addPoint(at: pendingPoint.clockTime, interval: pendingPoint.interval)
         }
         var manifest = head
         manifest.stateChanges = state.changes(
             since: head.isCheckpoint ? BackupState() : storedState)
         defer {
-            (storedState, pendingChunks, pendingBytes, pendingPointTime) = (state, [], 0, nil)
+            (storedState, pendingChunks, pendingBytes, pendingPoint) = (state, [], 0, nil)
         }
         return (manifest, pendingChunks)
+    }
+
+    private mutating func addPoint(at clockTime: Timestamp, interval: Duration) {
+        let sequence = head.name.sequence
+        let time = max(clockTime, head.newestPointTime + .milliseconds(1))
+        if head.pointCount == 0 { head.firstPointTime = time }
+        if clockTime < head.newestClockTime { head.clockSetBackSequence = sequence }
+        (head.newestPointTime, head.newestPointSequence) = (time, sequence)
+        head.newestClockTime = clockTime
+        head.pointCount += 1
+        state.timeline = BackupTimeline(
+            of: WrittenPoint(head, state), after: previousPoint, interval: interval,
+            compactedLogs: compactedLogs)
+        (previousPoint, compactedLogs) = (WrittenPoint(head, state), [])
     }
 }

@@ -30,7 +30,7 @@ struct LogTracker {
     /// The batch that ends at `progress.position`, or nil if that batch was not copied.
     private(set) var lastBatch: BatchFingerprint?
     /// The highest log start offset that any leader has reported.
-    private(set) var logStartOffset = Offset.zero
+    private(set) var logStartOffset: Offset
     /// The log start offset that the current leader has reported most recently. This offset decreases if a broker
     /// restarts from an earlier state, and also if a new leader has deleted fewer records than the previous leader.
     private var leaderStartOffset = Offset.zero
@@ -49,8 +49,12 @@ struct LogTracker {
     /// The newest offset commit for each group and partition, if this log is a partition of `__consumer_offsets`.
     private var commits: [GroupPartition: OffsetCommit] = [:]
 
-    init(_ log: ArchivedLog, progress: LogProgress? = nil, lastBatch: BatchFingerprint? = nil) {
+    init(
+        _ log: ArchivedLog, progress: LogProgress? = nil, lastBatch: BatchFingerprint? = nil,
+        logStartOffset: Offset = .zero
+    ) {
         self.log = log
+        self.logStartOffset = logStartOffset
         self.lastBatch = lastBatch
         self.progress = progress ?? LogProgress(position: .zero, lastEpoch: .none, openRuns: [])
     }

@@ -45,6 +45,16 @@ extension ByteWriter {
     }
 }
 
+extension Int64: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) { self = try reader.number() }
+    func encode(to writer: inout ByteWriter) { writer.varlong(self) }
+
+    /// Adds two numbers that are not negative. The sum is limited to the highest number that the format can store.
+    func addingWithinFormatLimit(_ other: Int64) -> Int64 {
+        self + Swift.min(other, (1 << 62) - self)
+    }
+}
+
 extension Offset: BackupCodable {
     init(from reader: inout ByteReader) throws(DecodeError) {
         self.init(try reader.number())

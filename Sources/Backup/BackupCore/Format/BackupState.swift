@@ -28,6 +28,7 @@ package struct BackupState: Equatable, Sendable {
     /// The start time of the last complete copy pass (see `BackupSession`). All records that were committed before this
     /// time have been copied.
     var caughtUpTime = Timestamp.none
+    package internal(set) var timeline = BackupTimeline()
 
     package init() {}
 
@@ -47,6 +48,7 @@ package struct BackupState: Equatable, Sendable {
         writer.encode(maxProducerID)
         writer.encode(nextLogID)
         writer.encode(caughtUpTime)
+        timeline.encodeChanges(since: old.timeline, to: &writer)
         return writer.finish()
     }
 
@@ -68,6 +70,8 @@ package struct BackupState: Equatable, Sendable {
             maxProducerID = ProducerID(try reader.number())
             nextLogID = try reader.decode()
             caughtUpTime = try reader.decode()
+            // Format 1 ends here.
+            if reader.remaining > 0 { try timeline.applyChanges(from: &reader) }
             try reader.finish()
         } catch {
             throw .corrupt(manifest.name, "its state cannot be decoded (\(error))")

@@ -23,7 +23,8 @@ package struct ObjectCodec: Sendable {
     package static let prefixSize = 35
     package static let keySize = 32
     private static let magic: UInt32 = 0x4D42_414B
-    private static let version: Int16 = 1
+    /// Format 2 appends the clock reading to the manifest, and the timeline to the state. A chain can mix the formats.
+    private static let version: Int16 = 2
     private static let saltRange = 7..<23
 
     private let key: SharedBytes?
@@ -80,10 +81,10 @@ package struct ObjectCodec: Sendable {
             throw .corrupt(name, "the checksum of its header does not match")
         }
         let version: Int16 = start.integer(at: 4)
-        guard version == Self.version else {
+        guard (1...Self.version).contains(version) else {
             throw BackupError(
                 "The object \(name) has backup format \(version), and this release reads only "
-                    + "format \(Self.version). Use the release that wrote the backup, or a later release.",
+                    + "formats 1 to \(Self.version). Use the release that wrote the backup, or a later release.",
                 kind: .newerFormat)
         }
         guard (start[6] != 0) == (key != nil) else {

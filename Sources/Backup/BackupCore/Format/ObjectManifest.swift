@@ -33,6 +33,11 @@ package struct ObjectManifest: Equatable, Sendable {
     package internal(set) var pointCount: Int64 = 0
     package internal(set) var chunks: [Chunk] = []
     var stateChanges = SharedBytes.empty
+    /// The reading of the backup's clock at the newest restore point. After the clock was set back, this reading is
+    /// earlier than `newestPointTime`.
+    package internal(set) var newestClockTime = Timestamp.none
+    /// The sequence number of the newest point whose clock reading is earlier than the previous reading, or -1.
+    package internal(set) var clockSetBackSequence: Int64 = -1
 
     var isCheckpoint: Bool { checkpointSequence == name.sequence }
 
@@ -74,6 +79,11 @@ extension ObjectManifest: BackupCodable {
             pointCount: try reader.number(), chunks: try reader.decode(),
             stateChanges: try reader.decode())
         guard checkpointSequence >= 0 else { throw .invalidValue("checkpoint") }
+        // Format 1 ends here.
+        newestClockTime = newestPointTime
+        guard reader.remaining > 0 else { return }
+        newestClockTime = try reader.decode()
+        clockSetBackSequence = try reader.number(upTo: newestPointSequence)
     }
 
     func encode(to writer: inout ByteWriter) {
@@ -88,6 +98,8 @@ extension ObjectManifest: BackupCodable {
         writer.varlong(pointCount)
         writer.encode(chunks)
         writer.encode(stateChanges)
+        writer.encode(newestClockTime)
+        writer.varlong(clockSetBackSequence)
     }
 }
 

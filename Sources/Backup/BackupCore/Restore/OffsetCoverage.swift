@@ -3,22 +3,40 @@ package import Model
 internal import Records
 
 /// A check that a chain's chunks contain only valid batches, and that they cover all offsets of every restore point.
-package struct OffsetCoverage {
+package struct OffsetCoverage: Sendable {
     /// The offsets that retention removed from the source cluster before they were copied.
     package private(set) var missed: [(partition: TopicPartition, offsets: Range<Offset>)] = []
     package private(set) var batchCount: Int64 = 0
-    private var state = BackupState()
+    package private(set) var state = BackupState()
     /// For each log, the contiguous range of offsets that ends with the log's newest chunk.
     private var covered: [LogID: Range<Offset>] = [:]
+    private var hasStarted = false
 
     package init() {}
 
-    /// Checks the chain's next object.
+    /// Returns the checkpoint at which a check must start, so that it notices whether the object `sequence` continues
+    /// the previous object.
+    package static func checkpoint(before sequence: Int64) -> Int64 {
+        max(0, sequence - 1) / BackupSession.checkpointInterval * BackupSession.checkpointInterval
+    }
+
+    /// Checks the chain's next object. The first object must be a checkpoint. If that object is not the first object
+    /// of its chain, the check assumes that the chain is complete up to that object.
+    ///
+    /// - Parameter chunks: The chunks whose batches are checked too. The offsets come from the manifest.
     package mutating func check(_ manifest: ObjectManifest, chunks: [LogChunk]) throws(BackupError)
     {
+        guard hasStarted || manifest.isCheckpoint else {
+            throw .corrupt(manifest.name, "it does not hold the whole state")
+        }
+        defer { hasStarted = true }
         try state.apply(manifest)
-        for chunk in chunks {
-            try checkBatches(of: chunk, in: manifest.name)
+        for chunk in chunks { try checkBatches(of: chunk, in: manifest.name) }
+        guard hasStarted || manifest.name.sequence == 0 else {
+            covered = state.progress.mapValues { Offset.zero..<$0.position }
+            return
+        }
+        for chunk in manifest.chunks {
             let earlier = covered[chunk.log] ?? chunk.offsets.lowerBound..<chunk.offsets.lowerBound
             guard earlier.upperBound <= chunk.offsets.lowerBound else {
                 throw .corrupt(manifest.name, "it repeats offsets of an earlier object")

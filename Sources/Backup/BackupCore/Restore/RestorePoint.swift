@@ -54,11 +54,49 @@ package struct RestorePoint: Sendable {
     package var groupCount: Int { Set(state.groupOffsets.keys.map(\.group)).count }
 }
 
+extension BackupState {
+    /// The partitions of each topic in ascending order, if this state is a restore point.
+    var partitionsByTopic: [Identifier: [RestorePoint.Partition]] {
+        let partitions = logs.sorted { $0.value.partition < $1.value.partition }.compactMap {
+            id, log in
+            cuts[id].map { RestorePoint.Partition(id: id, log: log, cut: $0) }
+        }
+        return Dictionary(grouping: partitions, by: \.log.partition.topic)
+    }
+}
+
+extension [MetadataRecord] {
+    /// The configs of each topic, by name.
+    var topicConfigs: [Identifier: [String: String]] {
+        var configs: [Identifier: [String: String]] = [:]
+        for case .config(let config) in self where config.resourceType == ConfigRecord.topicResource
+        {
+            configs[config.resourceName, default: [:]][config.name] = config.value
+        }
+        return configs
+    }
+}
+
+extension [RestorePoint.Partition] {
+    /// The total number of offsets in the cuts.
+    var offsetCount: Int64 {
+        map(\.cut.offsets).reduce(0) { $0.addingWithinFormatLimit($1.upperBound - $1.lowerBound) }
+    }
+
+    var endOffsetSum: Int64 {
+        reduce(0) { $0.addingWithinFormatLimit($1.cut.offsets.upperBound.rawValue) }
+    }
+}
+
 extension ConfigRecord {
     /// The resource types of the wire protocol.
     package static let topicResource: Int8 = 2
     package static let brokerResource: Int8 = 4
     package static let groupResource: Int8 = 32
+
+    /// The topic configs that decide when records are deleted. The backup stores their effective values even if the
+    /// values are defaults, because the brokers of the restored cluster may have other defaults.
+    package static let retentionNames = ["cleanup.policy", "retention.bytes", "retention.ms"]
 
     /// Returns this config as it applies to a restored topic with the given replication factor, which limits
     /// `min.insync.replicas`. Returns nil if the config refers to the brokers or the remote storage of the source

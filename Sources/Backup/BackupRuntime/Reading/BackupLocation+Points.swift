@@ -33,22 +33,43 @@ extension BackupLocation {
         after manifest: ObjectManifest, of chain: ChainListing,
         then: @escaping Completion<BackupState>
     ) {
-        var state = BackupState()
-        ObjectScan(manifest.checkpointSequence..<manifest.name.sequence + 1, of: chain, in: self)
-            .forEach { object throws(BackupError) in
-                try state.apply(object.manifest)
-            } then: {
-                then($0.map { state })
-            }
+        let sequence = manifest.name.sequence
+        let scan = ObjectScan(sequence..<sequence + 1, of: chain, in: self)
+        scan.next { result in then(result.map { _ in scan.coverage.state }) }
+    }
+
+    /// Reads all objects of a chain before the sequence number `end`, and checks their offsets and record batches.
+    ///
+    /// - Parameter onProgress: Receives the size in bytes of each object that has been checked.
+    package func verify(
+        _ chain: ChainListing, before end: Int64, onProgress: @escaping (Int64) -> Void,
+        then: @escaping Completion<(coverage: OffsetCoverage, head: ObjectManifest?)>
+    ) {
+        let scan = ObjectScan(0..<end, of: chain, in: self, chunks: { _ in true })
+        scan.checksBatches = true
+        var head: ObjectManifest?
+        scan.forEach { object throws(BackupError) in
+            head = object.manifest
+            onProgress(chain.sizes[Int(object.manifest.name.sequence)])
+        } then: {
+            then($0.map { (coverage: scan.coverage, head: head) })
+        }
     }
 
     /// Finds the newest restore point that is not after `time`, or the newest restore point in the backup if `time` is
-    /// nil. A time after the newest point is rejected, because the backup may lack records that were written before
-    /// that time.
+    /// nil. A time after the newest point or during an outage is rejected, because the backup may lack records that
+    /// were written before that time.
     package func findPoint(at time: Timestamp?, then: @escaping Completion<LocatedPoint>) {
         listChains { result in
             guard case .success(let chains) = result else { return then(result.noValue()) }
-            findPoint(at: time, in: chains[...], laterPoint: nil, then: then)
+            findPoint(at: time, in: chains[...], laterPoint: nil) { result in
+                then(
+                    Result { () throws(BackupError) in
+                        let found = try result.get()
+                        if let time { try found.point.checkIsRecent(at: time) }
+                        return found
+                    })
+            }
         }
     }
 
@@ -82,7 +103,42 @@ extension BackupLocation {
                 let error = BackupError("\(time.iso8601) is after the end of the backup.")
                 return then(.failure(error.naming(nearestPoint: newest)))
             }
-            search(chain, for: time ?? newest, in: 0...head.newestPointSequence, then: then)
+            search(chain, for: time ?? newest, in: 0...head.newestPointSequence) { result in
+                guard case .success(let found) = result, let time, time != found.point.time else {
+                    return then(result)
+                }
+                checkClock(at: time, selects: found, upTo: head, then: then)
+            }
+        }
+    }
+
+    /// Fails if the backup's clock was set back after the selected point, and then passed `time` again. The backup
+    /// cannot determine which readings were right, so the error names the point for each case.
+    ///
+    /// - Parameter head: The last object to consider. Each call examines the newest correction up to this object.
+    private func checkClock(
+        at time: Timestamp, selects found: LocatedPoint, upTo head: ObjectManifest,
+        then: @escaping Completion<LocatedPoint>
+    ) {
+        let (chain, correction) = (found.chain, head.clockSetBackSequence)
+        guard correction > found.point.manifest.name.sequence else { return then(.success(found)) }
+        load(chain.name(correction)) { result in
+            guard case .success(let first) = result else { return then(result.noValue()) }
+            guard first.manifest.newestClockTime <= time else {
+                return load(chain.name(correction - 1)) { result in
+                    guard case .success(let earlier) = result else { return then(result.noValue()) }
+                    checkClock(at: time, selects: found, upTo: earlier.manifest, then: then)
+                }
+            }
+            let range = correction...head.newestPointSequence
+            search(chain, for: time, by: \.newestClockTime, in: range) { result in
+                guard case .success(let other) = result else { return then(result) }
+                let error = BackupError(
+                    "\(time.iso8601) is ambiguous, because the clock of the backup was set back. Pass --time "
+                        + "\(other.point.time.iso8601) if the clock was right after that change, or --time "
+                        + "\(found.point.time.iso8601) if the clock was right before that change.")
+                then(.failure(error))
+            }
         }
     }
 
@@ -145,28 +201,34 @@ extension BackupLocation {
 
     /// Uses binary search to find the last object whose newest point is not after `time`. A damaged object is treated
     /// as being after `time`, because no restore point after a damaged object can be restored.
+    ///
+    /// - Parameter key: The time by which the objects in `range` are ordered.
     private func search(
-        _ chain: ChainListing, for time: Timestamp, in range: ClosedRange<Int64>,
-        damage: BackupError? = nil, then: @escaping Completion<LocatedPoint>
+        _ chain: ChainListing, for time: Timestamp,
+        by key: KeyPath<ObjectManifest, Timestamp> = \.newestPointTime,
+        in range: ClosedRange<Int64>, then: @escaping Completion<LocatedPoint>
     ) {
-        let middle = (range.lowerBound + range.upperBound + 1) / 2
-        load(chain.name(middle)) { result in
-            switch result {
-            case .success(let object) where range.count == 1:
-                let manifest = object.manifest
-                if let damage, manifest.newestPointTime != time {
-                    return then(.failure(damage.naming(nearestPoint: manifest.newestPointTime)))
+        func examine(_ range: ClosedRange<Int64>, damage: BackupError?) {
+            let middle = (range.lowerBound + range.upperBound + 1) / 2
+            load(chain.name(middle)) { result in
+                switch result {
+                case .success(let object) where range.count == 1:
+                    let manifest = object.manifest
+                    if let damage, manifest[keyPath: key] != time {
+                        return then(.failure(damage.naming(nearestPoint: manifest.newestPointTime)))
+                    }
+                    loadPoint(manifest.newestPointSequence, of: chain, then: then)
+                case .success(let object) where object.manifest[keyPath: key] <= time:
+                    examine(middle...range.upperBound, damage: damage)
+                case .success: examine(range.lowerBound...middle - 1, damage: nil)
+                case .failure(let error) where error.isUnreadableObject && range.count > 1:
+                    examine(range.lowerBound...middle - 1, damage: error)
+                case .failure(let error):
+                    explain(error, at: chain.name(middle)) { then(.failure($0)) }
                 }
-                loadPoint(manifest.newestPointSequence, of: chain, then: then)
-            case .success(let object) where object.manifest.newestPointTime <= time:
-                search(chain, for: time, in: middle...range.upperBound, damage: damage, then: then)
-            case .success: search(chain, for: time, in: range.lowerBound...middle - 1, then: then)
-            case .failure(let error) where error.isUnreadableObject && range.count > 1:
-                search(
-                    chain, for: time, in: range.lowerBound...middle - 1, damage: error, then: then)
-            case .failure(let error): explain(error, at: chain.name(middle)) { then(.failure($0)) }
             }
         }
+        examine(range, damage: nil)
     }
 
     /// Loads the restore point of the object with this sequence number.

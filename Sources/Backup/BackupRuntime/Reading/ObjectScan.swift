@@ -2,12 +2,20 @@ internal import BackupCore
 internal import Model
 
 /// A reader of consecutive objects of a chain. The scan reads ahead, and returns the objects in order.
+///
+/// Every scan checks that no offset is missing, so a restore rejects the same holes as `backup verify`. For that check,
+/// the scan also reads the manifests from the preceding checkpoint on.
 package final class ObjectScan {
     /// The limits on the number and total size of the objects that are read ahead. A single object may exceed the size
     /// limit.
     private static let readAheadCountMax = 16
     private static let readAheadBytesMax: Int64 = 96 << 20
 
+    /// Whether the scan also checks the record batches of the chunks that it reads.
+    var checksBatches = false
+    /// The result of checking the objects up to the last returned object.
+    private(set) var coverage = OffsetCoverage()
+    private let firstReturned: Int64
     private let location: BackupLocation
     private let chain: ChainListing
     private let filter: BackupLocation.ChunkFilter
@@ -27,8 +35,9 @@ package final class ObjectScan {
         self.location = location
         self.chain = chain
         self.filter = filter
-        remaining = sequences
-        nextToRequest = sequences.lowerBound
+        firstReturned = sequences.lowerBound
+        nextToRequest = OffsetCoverage.checkpoint(before: firstReturned)
+        remaining = sequences.isEmpty ? sequences : nextToRequest..<sequences.upperBound
     }
 
     /// Returns the next object, or nil after the last object. The error for a damaged object names the newest restore
@@ -64,7 +73,9 @@ package final class ObjectScan {
             let sequence = nextToRequest
             nextToRequest += 1
             readAheadBytes += chain.sizes[Int(sequence)]
-            location.load(chain.name(sequence), chunks: filter) { [self] in
+            let isReturned = sequence >= firstReturned
+            let selection: BackupLocation.ChunkFilter = { [filter] in isReturned && filter($0) }
+            location.load(chain.name(sequence), chunks: selection) { [self] in
                 loaded[sequence] = $0
                 deliver()
             }
@@ -83,6 +94,8 @@ package final class ObjectScan {
                 throw .corrupt(object.manifest.name, "it belongs to another backup")
             }
             chainID = object.manifest.chainID
+            try coverage.check(object.manifest, chunks: checksBatches ? object.chunks : [])
+            guard sequence >= firstReturned else { return next(then: then) }
             then(.success(object))
         } catch {
             location.explain(error, at: chain.name(sequence)) { then(.failure($0)) }

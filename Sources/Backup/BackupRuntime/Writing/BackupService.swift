@@ -73,10 +73,30 @@ package final class BackupService {
         if let missing = chain.missingObject { return end(damaged: .missing(missing)) }
         location.head(of: chain) { [self] head in
             guard case .success(let manifest) = head else { return end(damaged: head.error) }
-            location.state(after: manifest, of: chain) { [self] loaded in
-                guard case .success(let state) = loaded else { return end(damaged: loaded.error) }
-                let session = BackupSession(after: manifest, state: state)
+            loadSession(after: manifest, of: chain) { [self] loaded in
+                guard case .success(let session) = loaded else { return end(damaged: loaded.error) }
+                context.newestPoint = session.previousPoint
                 resume(chains.dropLast(), sessions: sessions + [session])
+            }
+        }
+    }
+
+    private func loadSession(
+        after head: ObjectManifest, of chain: ChainListing,
+        then: @escaping BackupLocation.Completion<BackupSession>
+    ) {
+        location.state(after: head, of: chain) { [self] loaded in
+            guard case .success(let state) = loaded else { return then(loaded.noValue()) }
+            func finish(previousPoint: WrittenPoint?) {
+                var session = BackupSession(after: head, state: state)
+                session.previousPoint = previousPoint
+                then(.success(session))
+            }
+            guard head.pointCount > 0 else { return finish(previousPoint: nil) }
+            guard !head.hasPoint else { return finish(previousPoint: WrittenPoint(head, state)) }
+            location.loadPoint(head.newestPointSequence, of: chain) { result in
+                guard let point = result.value?.point else { return then(result.noValue()) }
+                finish(previousPoint: WrittenPoint(point.manifest, point.state))
             }
         }
     }
@@ -114,11 +134,34 @@ package final class BackupService {
             return
         }
         isDeleting = true
-        location.listChains { [self] result in
-            if let error = result.error { context.onEvent(.retrying(error)) }
-            delete((result.value ?? []).filter { $0.number < chain }[...]) { [self] in
+        findExpiredChains(before: manifest.name) { [self] result in
+            if let error = result.error {
+                let consequence =
+                    "Older chains are kept, because chain \(chain) cannot be verified."
+                context.onEvent(.retrying(BackupError("\(consequence) \(error)")))
+            }
+            delete((result.value ?? [])[...]) { [self] in
                 isDeleting = false
                 startChain(chain + 1, clusterID: manifest.clusterID)
+            }
+        }
+    }
+
+    /// Returns the chains that precede the chain of `point`. Fails unless all objects up to `point` are intact, because
+    /// the older chains may otherwise have the last points that can be restored.
+    private func findExpiredChains(
+        before point: ObjectName, then: @escaping BackupLocation.Completion<[ChainListing]>
+    ) {
+        location.listChains { [self] result in
+            guard let chains = result.value else { return then(result) }
+            let older = chains.filter { $0.number < point.chain }
+            guard !older.isEmpty else { return then(.success([])) }
+            let current = chains.first { $0.number == point.chain }
+            guard let current, point.sequence < current.sizes.count else {
+                return then(.failure(.missing(current?.missingObject ?? point)))
+            }
+            location.verify(current, before: point.sequence + 1, onProgress: { _ in }) {
+                then($0.map { _ in older })
             }
         }
     }

@@ -18,6 +18,8 @@ final class ChainWriter {
         var nextFetchTime = Instant.zero
         /// The last time at which records were fetched or an object was stored.
         var progressTime: Instant
+        /// The newest stored point. A new chain continues the timeline of this point.
+        var newestPoint: WrittenPoint?
 
         init(
             _ configuration: BackupConfiguration, source: SourceCluster, location: BackupLocation,
@@ -336,7 +338,10 @@ final class ChainWriter {
 
     private func commit(_ candidate: BackupSession.Candidate, at time: Timestamp) {
         whenUploadEnds { [self] in
-            session.commit(candidate, fetchedOffsets: fetchedOffsets, time: time)
+            if session.head.pointCount == 0 { session.previousPoint = context.newestPoint }
+            session.commit(
+                candidate, fetchedOffsets: fetchedOffsets, time: time,
+                interval: context.configuration.interval)
             session.endAttempt()
             upload()
             whenUploadEnds { [self] in
@@ -383,6 +388,7 @@ final class ChainWriter {
             context.progressTime = loop.now
             context.onEvent(.stored(manifest.name, size: size))
             if manifest.hasPoint, !isStopped {
+                context.newestPoint = session.previousPoint
                 context.onEvent(point)
                 onResult(.success(manifest))
             }

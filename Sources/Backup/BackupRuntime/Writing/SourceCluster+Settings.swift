@@ -17,6 +17,14 @@ extension SourceCluster {
         "unclean.leader.election.enable",
     ]
 
+    /// The prefixes of the topic configs that are stored if a topic inherits them from a broker's own configuration.
+    /// These configs decide which writes a topic accepts, and how it stores and compacts the records.
+    private static let inheritedPrefixes = [
+        "compression.", "delete.retention.ms", "max.compaction.lag.ms", "max.message.bytes",
+        "message.timestamp.", "min.cleanable.dirty.ratio", "min.compaction.lag.ms",
+        "min.insync.replicas", "segment.ms", "unclean.leader.election.enable",
+    ]
+
     /// The settings that have been read so far.
     private final class Reading {
         var settings = ClusterSettings()
@@ -146,7 +154,7 @@ extension SourceCluster {
             let isKept: Bool
             if isTopic {
                 isKept =
-                    config.configSource == ConfigSource.dynamicTopic.rawValue
+                    keepsTopicConfig(config.name, from: ConfigSource(rawValue: config.configSource))
                     && found.resourceName != TopicSelection.offsetsTopic
             } else if isGroup {
                 isKept = config.configSource == ConfigSource.dynamicGroup.rawValue
@@ -162,6 +170,13 @@ extension SourceCluster {
                         resourceType: found.resourceType, resourceName: found.resourceName,
                         name: config.name, value: value)))
         }
+    }
+
+    /// Returns true if a restored topic needs this config as its own config to behave as the source topic did.
+    private static func keepsTopicConfig(_ name: String, from source: ConfigSource?) -> Bool {
+        if source == .dynamicTopic || ConfigRecord.retentionNames.contains(name) { return true }
+        let isFromBroker = source == .staticBroker || source == .dynamicBroker
+        return isFromBroker && inheritedPrefixes.contains(where: name.hasPrefix)
     }
 
     private func readAcls(into reading: Reading, then: @escaping () -> Void) {

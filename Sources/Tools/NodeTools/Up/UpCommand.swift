@@ -37,6 +37,7 @@ package enum UpCommand: Tool {
         Flag("restore", .value("url"), "Create the cluster from this backup."),
         BackupAccess.timeFlag.restricted(to: "--restore"),
         BackupAccess.keyFlag.restricted(to: "--restore"),
+        BackupAccess.acceptLossFlag.restricted(to: "--restore"),
     ]
 
     /// The environment variable in which a node receives the process ID of its `martlet up`.

@@ -1,0 +1,96 @@
+internal import Bytes
+package import Model
+
+/// The events that preceded a restore point: changes of topics, outages of the backup and corrections of its clock.
+///
+/// The timeline is part of the `BackupState`, so a reader learns about earlier losses without reading earlier points.
+/// It covers the point's chain and the preceding chain, which are the chains that retention keeps.
+package struct BackupTimeline: Equatable, Sendable {
+    /// An event between two consecutive restore points.
+    package struct Event: Equatable, Sendable {
+        /// The raw values are part of the backup format.
+        package enum Kind: String, Sendable {
+            case added
+            /// The topic was deleted or excluded, or the backup lost the permission to read the topic.
+            case removed
+            /// Another topic with the same name has replaced the topic.
+            case recreated
+            /// Partitions were truncated or returned to an earlier state.
+            case rewound
+            /// The sum of the losses that did not fit into the timeline.
+            case unlistedLosses
+            /// The backup took no point although a point was due.
+            case outage
+            case clockSetBack
+            /// The earlier points have format 1, which has no timeline.
+            case timelineStarted
+        }
+
+        package let kind: Kind
+        /// The chain of the last point before the event.
+        var chain: Int64
+        /// The times of the points before and after the event. For an outage or a correction of the clock, these are
+        /// the readings of the clock.
+        package internal(set) var before: Timestamp
+        package internal(set) var after: Timestamp
+        /// The affected topic, or an empty name if the event does not belong to one topic.
+        package internal(set) var topic: Identifier = ""
+        var topicID = TopicID.zero
+        /// The number of offsets that the affected partitions had before the event.
+        package internal(set) var offsetCount: Int64 = 0
+        /// The sum of the end offsets that the affected partitions had before the event.
+        var endOffsetSum: Int64 = 0
+        /// The time at which retention would have deleted the lost records, or `.none` if no records are lost.
+        var lossExpiry = Timestamp.none
+
+        func isLoss(at time: Timestamp) -> Bool { time < lossExpiry }
+    }
+
+    /// The number of events beyond which the oldest events are dropped, starting with the events that are not losses.
+    static let eventsMax = 1_000
+    /// The highest time that the format can store.
+    static let never = Timestamp(1 << 48)
+
+    /// The events, keyed by ascending numbers, so that an object stores only the events that have changed.
+    var entries: [Int64: Event] = [:]
+    /// The longest time between two points that is not an outage, or 0 if the point has format 1.
+    var pointDistanceMaxMs: Int64 = 0
+
+    /// The events, oldest first.
+    package var events: [Event] { entries.sorted { $0.key < $1.key }.map(\.value) }
+
+    var isRecorded: Bool { pointDistanceMaxMs > 0 }
+
+    func encodeChanges(since old: Self, to writer: inout ByteWriter) {
+        entries.encodeChanges(since: old.entries, to: &writer)
+        writer.encode(pointDistanceMaxMs)
+    }
+
+    mutating func applyChanges(from reader: inout ByteReader) throws(DecodeError) {
+        try entries.applyChanges(from: &reader)
+        pointDistanceMaxMs = try reader.number(upTo: Self.never.rawValue)
+    }
+}
+
+extension BackupTimeline.Event: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        guard let kind = Kind(rawValue: try reader.decode()) else { throw .invalidValue("event") }
+        self.init(
+            kind: kind, chain: try reader.decode(), before: try reader.decode(),
+            after: try reader.decode(), topic: Identifier(try reader.decode() as String),
+            topicID: TopicID(try reader.decode()), offsetCount: try reader.decode(),
+            endOffsetSum: try reader.decode(), lossExpiry: try reader.decode())
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.encode(kind.rawValue)
+        writer.encode(chain)
+        writer.encode(before)
+        writer.encode(after)
+        writer.encode(topic.text)
+        writer.encode(topicID.uuid)
+        writer.encode(offsetCount)
+        writer.encode(endOffsetSum)
+        writer.encode(lossExpiry)
+    }
+}

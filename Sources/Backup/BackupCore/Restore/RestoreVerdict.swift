@@ -1,0 +1,70 @@
+internal import InternalRecords
+package import Model
+internal import TextFormats
+
+/// The result that a restore of one point will have: the topics that it restores, and the records that it does not
+/// restore although an earlier point had them. `restore`, `backup list` and `backup verify` all print this verdict.
+///
+/// Records that retention, DeleteRecords or compaction removed from a log are not a loss, because the restored log
+/// equals the log of the source cluster. Records are a loss if their topic or the end of their log has disappeared.
+package struct RestoreVerdict: Sendable {
+    /// A topic that the restore creates.
+    package struct Topic: Equatable, Sendable {
+        package let name: Identifier
+        package let partitionCount: Int
+        /// The number of offsets in all partitions. Compacted records and transaction markers have offsets too.
+        package let offsetCount: Int64
+    }
+
+    /// The topics in ascending order.
+    package let topics: [Topic]
+    /// The events that have removed records, oldest first. A restore needs the operator's consent to each loss.
+    package let losses: [BackupTimeline.Event]
+    /// Messages for the user that describe what the backup does not know. They do not stop a restore.
+    package let warnings: [String]
+
+    /// - Parameter topic: The only topic to restore, or nil for all topics.
+    package init(_ point: RestorePoint, topic: Identifier? = nil) {
+        let partitions = point.state.partitionsByTopic.filter { topic == nil || $0.key == topic }
+        topics = partitions.sorted { $0.key < $1.key }.map {
+            Topic(name: $0.key, partitionCount: $0.value.count, offsetCount: $0.value.offsetCount)
+        }
+        let events = point.state.timeline.events
+        losses = events.filter {
+            $0.isLoss(at: point.manifest.newestClockTime)
+                && (topic == nil || $0.topic == topic || $0.kind == .unlistedLosses)
+        }
+        var warnings = point.state.omissions
+        let configs = point.settings.topicConfigs
+        let unknown = partitions.keys.sorted().filter { name in
+            ConfigRecord.retentionNames.contains { configs[name]?[$0] == nil }
+        }
+        if !unknown.isEmpty {
+            warnings.append(
+                "The backup does not have the effective retention and cleanup policy of "
+                    + "\(unknown.joined(separator: ", ")). Check the defaults of the new cluster before you "
+                    + "start it, because they can delete restored records.")
+        }
+        let start = events.first { $0.kind == .timelineStarted }?.before
+        if let end = point.state.timeline.isRecorded ? start : point.time {
+            warnings.append(
+                "The points up to \(end.iso8601) have backup format 1, which does not record losses. "
+                    + "Check that the topics have the sizes that you expect.")
+        }
+        self.warnings = warnings
+    }
+}
+
+extension RestorePoint {
+    /// Throws if the backup had an outage between this point and `requestedTime`. This point can then lack many
+    /// records that the operator expects.
+    package func checkIsRecent(at requestedTime: Timestamp) throws(BackupError) {
+        let limit = max(
+            BackupTimeline.pointDistanceMin.inMilliseconds, state.timeline.pointDistanceMaxMs)
+        guard (requestedTime - time).inMilliseconds > limit else { return }
+        throw BackupError(
+            "The backup cannot restore the state at \(requestedTime.iso8601), because it took no point "
+                + "between \(time.iso8601) and that time."
+        ).naming(nearestPoint: time)
+    }
+}
