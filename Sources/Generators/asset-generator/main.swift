@@ -40,4 +40,7 @@ for argument in arguments.dropFirst(2) {
     }
 }
 code += "        default: nil\n        }\n    }\n}\n"
-try code.write(toFile: arguments[1], atomically: true, encoding: .utf8)
+// Writing an unchanged file would make SwiftPM recompile the console and link the executables again.
+if (try? String(contentsOfFile: arguments[1], encoding: .utf8)) != code {
+    try code.write(toFile: arguments[1], atomically: true, encoding: .utf8)
+}
