@@ -23,13 +23,15 @@ PYTEST_TESTS_FAILED = 1
 # allocator, as the shipped binary does.
 SIMULATION_ENVIRONMENT = {"LD_PRELOAD": "libmimalloc.so"}
 
-# A command prefix that selects the lowest scheduling priority. Linux first divides the processor time among sessions
-# (see "autogroup" in sched(7)), so the command's session gets that priority too. The Swift tools reset their own
-# priority if they are allowed to, so a command of root loses that capability.
-LOWEST_PRIORITY = [
-    *("sh", "-c", '{ echo 19 > /proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"', "sh"),
-    *(("setpriv", "--bounding-set=-sys_nice") if os.geteuid() == 0 else ()),
-]
+
+def with_niceness(niceness):
+    """Returns a command prefix that lowers the scheduling priority of a command which has its own session.
+
+    Linux first divides the processor time among sessions (see "autogroup" in sched(7)), so the session gets the same
+    niceness. The Swift tools reset their own priority if they are allowed to, so a command of root loses that capability.
+    """
+    script = f'{{ echo {niceness} > /proc/self/autogroup; }} 2>/dev/null; exec nice -n {niceness} "$@"'
+    return ["sh", "-c", script, "sh", *(("setpriv", "--bounding-set=-sys_nice") if os.geteuid() == 0 else ())]
 
 
 def children_processor_seconds():
@@ -48,9 +50,11 @@ class Job:
     wants_namespaces = False
     # Whether the runner prints the command's output while the command runs.
     is_streamed = False
-    # A background job computes without waiting, and its result does not depend on timing. It runs at the lowest
-    # scheduling priority, so that it uses the processor time that the other jobs leave.
+    # A background job computes without waiting, and its result does not depend on timing. It runs at a lower
+    # scheduling priority, so that it mainly uses the processor time that the other jobs leave.
     is_background = False
+    # A simulation has a time limit for each seed, so the other jobs must not starve it.
+    niceness = 5
     # No deferrable job starts after the deadline of the run.
     is_deferrable = False
     # Another job that must have succeeded before this job starts.
@@ -71,7 +75,7 @@ class Job:
     def start(self):
         os.makedirs(LOGS, exist_ok=True)
         self.started = time.monotonic()
-        prefix = LOWEST_PRIORITY * self.is_background + NAMESPACES * self.has_namespaces()
+        prefix = with_niceness(self.niceness) * self.is_background + NAMESPACES * self.has_namespaces()
         with open(self.log, "w") as log:
             self.process = subprocess.Popen(
                 prefix + self.command,
@@ -144,6 +148,7 @@ class Make(Job):
     # SwiftPM ends its compiler processes after SIGINT.
     stop_signal = signal.SIGINT
     is_background = True
+    niceness = 19
 
     def __init__(self, target, is_streamed=False, is_deferrable=False):
         self.is_streamed, self.is_deferrable = is_streamed, is_deferrable

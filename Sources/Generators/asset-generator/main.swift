@@ -41,6 +41,6 @@ for argument in arguments.dropFirst(2) {
 }
 code += "        default: nil\n        }\n    }\n}\n"
 // Writing an unchanged file would make SwiftPM recompile the console and link the executables again.
-if (try? String(contentsOfFile: arguments[1], encoding: .utf8)) != code {
+if FileManager.default.contents(atPath: arguments[1]) != Data(code.utf8) {
     try code.write(toFile: arguments[1], atomically: true, encoding: .utf8)
 }

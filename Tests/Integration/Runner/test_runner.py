@@ -111,7 +111,7 @@ class Results(unittest.TestCase):
         self.assertEqual((build.status, follower.status), ("NOT RUN", "NOT RUN"))
 
     def test_a_background_job_cannot_raise_its_priority_again(self):
-        background = job(command="renice -n 0 $$; echo priority $(nice)", is_background=True)
+        background = job(command="renice -n 0 $$; echo priority $(nice)", is_background=True, niceness=19)
         scheduler.run([background], math.inf)
         self.assertIn("priority 19", background.output())
 
