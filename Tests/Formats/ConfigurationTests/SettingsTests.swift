@@ -24,7 +24,7 @@ struct SettingsTests {
             "log.flush.interval.ms", "log.retention.minutes", "log.retention.ms", "log.roll.ms",
             "log.roll.jitter.ms", "num.replica.alter.log.dirs.threads", "node.id",
             "internal.metadata.log.segment.bytes", "sasl.login.connect.timeout.ms",
-            "sasl.login.read.timeout.ms", "balancer.request.throttle",
+            "sasl.login.read.timeout.ms", "balancer.request.throttle", "quorum.recovery.offset",
         ]
         for setting in SettingTables.broker where !mayBeUnset.contains(setting.name) {
             switch setting.kind {

@@ -120,13 +120,13 @@ class ElasticsearchSink(SinkTestCase):
 
     def test_the_elasticsearch_sink_skips_no_record_while_its_alias_has_no_write_index(self):
         for index in "older", "newer":
-            self.server.request("PUT", f"/{index}", {"aliases": {"aliased": {}}})
-        self.produce_keyed("aliased", [("a", {"n": 1})])
-        self.sink("aliased", behavior_on_malformed_documents="warn")
-        self.assertIn("no write index", self.failure("aliased"))
-        action = {"add": {"index": "newer", "alias": "aliased", "is_write_index": True}}
+            self.server.request("PUT", f"/{index}", {"aliases": {"ambiguous": {}}})
+        self.produce_keyed("ambiguous", [("a", {"n": 1})])
+        self.sink("ambiguous", behavior_on_malformed_documents="warn")
+        self.assertIn("no write index", self.failure("ambiguous"))
+        action = {"add": {"index": "newer", "alias": "ambiguous", "is_write_index": True}}
         self.server.request("POST", "/_aliases", {"actions": [action]})
-        eventually(lambda: self.server.documents("aliased") == {"a": {"n": 1}}, "the document")
+        eventually(lambda: self.server.documents("ambiguous") == {"a": {"n": 1}}, "the document")
 
     def test_a_new_elasticsearch_index_gets_its_mapping_from_the_schema_of_the_first_record(self):
         fields = [

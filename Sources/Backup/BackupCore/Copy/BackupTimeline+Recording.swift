@@ -46,8 +46,13 @@ extension BackupTimeline {
         from old: WrittenPoint, to new: WrittenPoint, compactedLogs: Set<LogID>
     ) -> [Event] {
         let (oldTopics, newTopics) = (old.state.partitionsByTopic, new.state.partitionsByTopic)
-        // If a setting cannot be decoded, the loss of its topic never expires. A restore reports the damage.
-        let configs = old.state.settings.compactMap { try? MetadataRecord(framed: $0) }.topicConfigs
+        let configs: [Identifier: [String: String]]
+        do {
+            configs = try old.state.settings.map(MetadataRecord.init(framed:)).topicConfigs
+        } catch {
+            // Without the retention configs, no loss expires. A restore of this point reports the damaged settings.
+            configs = [:]
+        }
         func isRewound(_ earlier: RestorePoint.Partition, _ later: RestorePoint.Partition) -> Bool {
             let isShorter = later.cut.offsets.upperBound < earlier.cut.offsets.upperBound
             // Two chains run concurrently until the new chain has a point. That point can be slightly behind the last
