@@ -6,7 +6,8 @@ extension BackupTimeline {
     static let pointDistanceMin = Duration.seconds(10)
     /// A period without a point is an outage if the period exceeds the interval by this factor.
     private static let outageFactor: Int64 = 3
-    /// The key of the event that sums up the dropped losses. It precedes the keys of all other events.
+    /// The key of the summary event, which replaces the oldest data losses when the timeline reaches its size limit.
+    /// This key is lower than the keys of all other events.
     private static let unlistedKey: Int64 = -1
 
     /// Computes the timeline of the point `new` by comparing that point with the previous point.

@@ -29,8 +29,8 @@ package struct BackupTimeline: Equatable, Sendable {
         package let kind: Kind
         /// The chain of the last point before the event.
         var chain: Int64
-        /// The times of the points before and after the event. For an outage or a correction of the clock, these are
-        /// the readings of the clock.
+        /// The times of the restore points before and after the event. If the event is an outage of the backup or a
+        /// correction of its clock, both values are wall-clock readings instead.
         package internal(set) var before: Timestamp
         package internal(set) var after: Timestamp
         /// The affected topic, or an empty name if the event does not belong to one topic.

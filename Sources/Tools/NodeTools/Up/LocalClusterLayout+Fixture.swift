@@ -23,7 +23,8 @@ extension LocalClusterLayout {
         ]
     }
 
-    /// Returns the last lines of the nodes' logs. A failed start prints them, because it deletes the logs.
+    /// Returns the last lines of each node's server log. `martlet up` prints these lines if a test fixture fails to
+    /// start, because the command then removes the temporary directory that contains the server logs.
     func logTails(_ host: ToolContext) -> [String] {
         nodes.flatMap { node -> [String] in
             let text: String

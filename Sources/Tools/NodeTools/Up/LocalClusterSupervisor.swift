@@ -304,7 +304,8 @@ struct LocalClusterSupervisor {
         }
     }
 
-    /// Prints the line of JSON, and stops the probes, so that the nodes receive only the test's requests.
+    /// Prints one line of JSON, from which a test reads the addresses of the ready cluster. This method also stops the
+    /// periodic health probes, so that the nodes receive only the test's requests.
     private func announceFixture() {
         clusterWatch?.cancel()
         if registry.instance == nil { host.output.error(registry.summary) }
