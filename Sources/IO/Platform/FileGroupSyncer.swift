@@ -9,15 +9,21 @@ internal import Ports
 /// that was open when the error occurred, so `syncfs` on a descriptor opened later would miss it.
 final class FileGroupSyncer: Sendable {
     private let directory: String
-    /// The directory's descriptor and device. It is nil if the directory cannot be opened, and files are then synced
-    /// individually.
+    /// The directory's descriptor and device. It is nil if the directory cannot be opened, or if the kernel's `syncfs`
+    /// reports no write errors. Files are then synced individually.
     private let root: (descriptor: Int32, device: UInt64)?
     private let threads: WorkerPool
 
-    init(_ directory: String, threads: WorkerPool) {
+    /// True if this syncer may use `syncfs` for a large group.
+    var canUseSyncfs: Bool { root != nil }
+
+    /// - Parameter kernelRelease: The kernel's version as `uname -r` prints it.
+    init(_ directory: String, threads: WorkerPool, kernelRelease: String = runningKernelRelease) {
         self.directory = directory
         self.threads = threads
-        let raw = unsafe martlet_open(directory, O_RDONLY | O_DIRECTORY, 0)
+        let raw =
+            Self.syncfsReportsErrors(onKernel: kernelRelease)
+            ? unsafe martlet_open(directory, O_RDONLY | O_DIRECTORY, 0) : -1
         var fileStatus = stat()
         if raw >= 0, unsafe fstat(raw, &fileStatus) == 0 {
             root = (raw, UInt64(fileStatus.st_dev))
@@ -28,6 +34,24 @@ final class FileGroupSyncer: Sendable {
     }
 
     deinit { if let root { _ = close(root.descriptor) } }
+
+    /// The version of the running kernel, or an empty string if it is unknown.
+    private static let runningKernelRelease: String = {
+        var names = utsname()
+        guard unsafe uname(&names) == 0 else { return "" }
+        // SAFETY: The closure reads only the bytes of `release`, and copies them.
+        return unsafe withUnsafeBytes(of: &names.release) { bytes in
+            String(decoding: unsafe Array(bytes).prefix { $0 != 0 }, as: UTF8.self)
+        }
+    }()
+
+    /// Returns true for Linux 5.8 and later. In older kernels, `syncfs` succeeds even if a write has failed.
+    private static func syncfsReportsErrors(onKernel release: String) -> Bool {
+        let numbers = release.split(separator: ".").prefix(2).compactMap { part in
+            Int(part.prefix { $0.isNumber })
+        }
+        return numbers.count == 2 && (numbers[0], numbers[1]) >= (5, 8)
+    }
 
     /// Syncs each distinct file and then each distinct path in the requests. Returns the first failure of each request.
     func sync(_ requests: [FlushQueue.Request]) -> [FileError?] {

@@ -7,8 +7,8 @@ internal import Synchronization
 /// Up to 16 files are synced concurrently, each as soon as it is requested. Further requests are queued and then synced
 /// as a group, so a slower disk produces larger groups. A file requested several times in a group is synced once. A
 /// group with many files and directories uses one `syncfs`, which needs one journal commit instead of one per file (6
-/// ms instead of 117 ms for 1,000 files), unless the machine has a large amount of dirty data. Blocking tasks alternate
-/// with the sync groups and run exclusively.
+/// ms instead of 117 ms for 1,000 files), unless the machine has a large amount of dirty data or its kernel is older
+/// than Linux 5.8. Blocking tasks alternate with the sync groups and run exclusively.
 ///
 /// Threads start on demand. After the flusher is deallocated, they finish the pending requests and exit.
 public final class LinuxFlusher: Flusher {

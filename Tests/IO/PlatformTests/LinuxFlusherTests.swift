@@ -85,6 +85,19 @@ struct LinuxFlusherTests {
         #expect(!FileGroupSyncer.shouldUseSyncfs(count: 2000) { 2100 << 20 })
     }
 
+    @Test func `syncfs is not used on kernels whose syncfs reports no write errors`() {
+        let releases = [
+            ("4.18.0-553.el8_10.x86_64", false), ("5.4.0-200-generic", false), ("5.7.19", false),
+            ("5.8-rc1", true), ("5.10.0", true), ("6.1.0", true), ("10.0", true), ("6", false),
+            ("", false), ("unknown.9.9", false),
+        ]
+        let threads = WorkerPool(name: "flusher", threadsMax: 1)
+        for (release, isUsed) in releases {
+            let syncer = FileGroupSyncer(directory.path, threads: threads, kernelRelease: release)
+            #expect(syncer.canUseSyncfs == isUsed, "\(release)")
+        }
+    }
+
     @Test(arguments: [1, 100]) func `the flusher syncs new files together with their directories`(
         count: Int
     )
