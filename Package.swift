@@ -70,6 +70,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Replication", uses: "Model", for: .dataPath),
         module("ProducerState", uses: "Records", for: .innerLoop),
         module("LogCompaction", uses: "ProducerState", for: .dataPath),
+        module("LogIntegrity", uses: "ProducerState", for: .dataPath),
         module("Groups", uses: "Metadata"),
         module("Transactions", uses: "Configuration", "InternalRecords"),
         module("Shares", uses: "Configuration", "InternalRecords"),
@@ -77,7 +78,8 @@ let sources: KeyValuePairs<String, [Target]> = [
     ],
     "Sources/IO": [
         module("LogDirectories", uses: "Ports", "ProducerState", "TextFormats", for: .dataPath),
-        module("LogStorage", uses: "LogCompaction", "LogDirectories", for: .dataPath),
+        module(
+            "LogStorage", uses: "LogCompaction", "LogDirectories", "LogIntegrity", for: .dataPath),
         module("Platform", uses: "CPlatform", "Ports", for: .innerLoop),
         module("Networking", uses: "CTLS", "Platform", for: .innerLoop),
         module("HTTP", uses: "Ports", "Telemetry", for: .size),

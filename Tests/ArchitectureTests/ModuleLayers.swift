@@ -92,9 +92,10 @@ enum ModuleLayers {
         "ClientMetrics": ModuleSet(modules: ["Compression", "Patterns"]),
         "ProducerState": ModuleSet(modules: ["Records"]),
         "LogCompaction": ModuleSet(modules: ["Records", "Compression", "ProducerState"]),
+        "LogIntegrity": ModuleSet(modules: ["Records", "ProducerState"]),
         "LogDirectories": ModuleSet(modules: ["Records", "ProducerState"]),
         "LogStorage": ModuleSet(
-            modules: ["Records", "Compression", "ProducerState", "LogCompaction"]),
+            modules: ["Records", "Compression", "ProducerState", "LogCompaction", "LogIntegrity"]),
         "HTTP": ModuleSet(modules: ["Telemetry"]),
         "ChildSupervision": ModuleSet(modules: ["Telemetry"]),
         "ObjectStore": ModuleSet(modules: ["Cryptography"]),

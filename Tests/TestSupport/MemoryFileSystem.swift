@@ -64,6 +64,8 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
     private var random: PRNG
     /// The number of writes until the disk is full. At zero, a write stores half of its bytes and fails with `noSpace`.
     public var writesUntilFull = Int.max
+    /// True if overwriting existing bytes needs disk space too.
+    public var isCopyOnWrite = false
     /// The order in which unsynced directory changes reach the disk.
     public var entryChangeOrder = EntryChangeOrder.any
     /// The number of disk operations (directory changes, writes, truncations and syncs) left before a simulated crash.
@@ -320,7 +322,12 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
             }
             var part = written[...]
             if mode == 2, random.nextInt(3) == 0 {
-                part = part.prefix(random.nextInt(written.count + 1))
+                var count = random.nextInt(written.count + 1)
+                // A sector is overwritten atomically.
+                if change.offset + count < bytes.count {
+                    count = max(0, count - (change.offset + count) % 512)
+                }
+                part = part.prefix(count)
             }
             if bytes.count < change.offset + part.count {
                 resize(&bytes, to: change.offset + part.count)
@@ -384,7 +391,8 @@ final class MemoryFile: File, @unchecked Sendable {
         try system.takeStep("write", path)
         node.written = system.now
         var bytes = parts.flatMap(\.array)
-        let isFull = !system.takeWrite()
+        let isOverwrite = Int(offset) + bytes.count <= node.bytes.count
+        let isFull = (!isOverwrite || system.isCopyOnWrite) && !system.takeWrite()
         if isFull { bytes.removeLast((bytes.count + 1) / 2) }
         let end = Int(offset) + bytes.count
         if node.bytes.count < end { resize(&node.bytes, to: end) }

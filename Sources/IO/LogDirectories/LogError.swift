@@ -51,6 +51,9 @@ public enum LogError: Error, Hashable, Sendable {
     /// True if the disk is full. No data was lost, and a retry may succeed.
     public var isNoSpace: Bool { kind == .noSpace }
 
+    /// True if the disk is full or no file descriptor is free, so that a retry may succeed.
+    public var isResourceShortage: Bool { kind == .noSpace || kind == .tooManyOpenFiles }
+
     /// True if a file or directory does not exist.
     public var isNotFound: Bool { kind == .notFound }
 

@@ -1,2 +1,3 @@
-// `import LogStorage` also provides `LogError` and the other declarations of `LogDirectories`.
+// `import LogStorage` also provides `LogError`, `ReplicaHealth` and the other declarations of these two modules.
 @_exported public import LogDirectories
+@_exported public import LogIntegrity

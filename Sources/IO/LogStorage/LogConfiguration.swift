@@ -26,13 +26,13 @@ public struct LogConfiguration: Hashable, Sendable {
     public var tracksProducers = true
     /// `producer.id.expiration.ms`: how long the state of an inactive producer is retained.
     public var producerExpiration: Duration = .hours(24)
-    /// True if the log has no other replica and no offset gaps. Opening it then throws `midLogCorruption` for
-    /// corruption in the middle, instead of truncating, and `missingRecords` if its newest segments were deleted.
+    /// True if the log has no other replica and no offset gaps. If such a log has lost synced records, opening it
+    /// throws `midLogCorruption` or `missingRecords` instead of truncating the log.
     public var isOnlyCopy = false
     /// Whether disk blocks are preallocated ahead of appends. This uses extra disk space but halves the sync time.
     public var reservesAhead = true
-    /// True if a log may have remote segments although it lacks the marker file, because Apache Kafka has written the
-    /// log or the file was lost. The setting matters only while the log is opened.
+    /// True if a log may have remote segments although its manifest does not say so, because Apache Kafka has written
+    /// the log or the manifest was lost. The setting matters only while the log is opened.
     public var adoptsRemoteSegments = false
 
     public init() {}

@@ -93,6 +93,7 @@ final class NodeStorage {
                 configuration,
                 partitionDirectories: checked.replicaDirectories.map(\.directory.path))
             let opening = metadata.log.recoveryReport
+            if let damage = opening.manifestDamage { log.manifestRebuilt(of: .metadata, damage) }
             for entry in opening.setAside { log.recordsSetAside(entry) }
             if opening.truncatedBytes > 0 || opening.segmentsRemoved > 0 {
                 // A torn last write is normal after a power loss. Anything more is corruption, which a controller can

@@ -26,11 +26,11 @@ package final class LogCleaningManager: CorruptionListener {
     package func logReplaced(_ key: PartitionKey) {
         corruptionRepaired(in: key)
         scrubber?.clearCorruption(key)
-        watchMissingRecords(of: key)
+        watchDamagedRanges(of: key)
     }
 
-    package func watchMissingRecords(of key: PartitionKey) {
-        scrubber?.watchMissingRecords(of: key)
+    package func watchDamagedRanges(of key: PartitionKey) {
+        scrubber?.watchDamagedRanges(of: key)
     }
 
     package func watchCorruptRanges(of key: PartitionKey) { scrubber?.watchCorruptRanges(of: key) }

@@ -262,7 +262,7 @@ package final class NodeRestore {
             starts[replica.directory, default: [:]][partition.name] = log.logStartOffset
             ends[replica.directory, default: [:]][partition.name] = log.logEndOffset
             try log.flush()
-            try log.removeTruncationMarker()
+
             try log.close()
         }
         for directory in directories.logDirectories {

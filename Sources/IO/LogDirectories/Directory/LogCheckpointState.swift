@@ -8,15 +8,12 @@ public struct LogCheckpointState: Hashable, Sendable {
     public var recoveryPoint: Offset
     /// The checkpointed log start offset. It applies if it is above the first segment's base offset.
     public var logStartOffset: Offset
-    /// The offset up to which the log was compacted. Offset gaps between segments are expected below it.
+    /// The offset up to which the log was compacted.
     public var cleanedUpTo: Offset
-    /// True if offset gaps between segments do not indicate data loss. This applies in three cases:
-    ///
-    /// - The recovery point checkpoint is corrupt, so the compacted range is unknown.
-    /// - The log was moved manually, away from its checkpoint entries.
-    /// - Kafka wrote the log. A Kafka follower starts a segment at the first batch that survived compaction.
-    public var allowsOffsetGaps = false
-    /// True if Apache Kafka may have changed the log since Martlet last opened it.
+    /// The offset up to which the log is known to have been durable, apart from the checkpoint files and the manifest.
+    public var durableEnd = Offset.zero
+    /// True if Apache Kafka may have changed the log since Martlet last opened it. The marker files of an earlier
+    /// version are then not converted.
     public var wasUsedByKafka = false
 
     public init(

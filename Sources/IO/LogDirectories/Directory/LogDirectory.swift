@@ -119,9 +119,6 @@ public final class LogDirectory: Sendable {
         /// directory's last log is removed.
         public var areHighWatermarksFromKafka = false
         public var cleanerOffsets: [TopicPartition: Offset] = [:]
-        /// Partitions whose logs were moved into this log directory and have checkpoint entries only in their previous
-        /// directory.
-        public var movedHere: Set<TopicPartition> = []
         /// Descriptions of corrupt checkpoint files. Such files are treated as empty.
         public var checkpointErrors: [String] = []
 
@@ -155,8 +152,6 @@ public final class LogDirectory: Sendable {
                 recoveryPoint: recoveryPoints[partition] ?? .zero,
                 logStartOffset: logStarts[partition] ?? .zero,
                 cleanedUpTo: cleanerOffsets[partition] ?? .zero)
-            checkpointState.allowsOffsetGaps =
-                areRecoveryPointsLost || wasWrittenByKafka || movedHere.contains(partition)
             // An empty file also lacks Martlet's checksum, but it is no evidence that Kafka has run.
             checkpointState.wasUsedByKafka =
                 wasWrittenByKafka || areHighWatermarksFromKafka && !highWatermarks.isEmpty

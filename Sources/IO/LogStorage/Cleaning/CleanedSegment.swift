@@ -8,7 +8,7 @@ internal import ProducerState
 ///         ▲                       │
 ///         └────── abortSwap ──────┘
 ///
-/// On restart, `PartitionLog.removeLeftoverFiles` discards a group that has any `.cleaned` file, and completes the swap
+/// On restart, `LogLoader.removeLeftoverFiles` discards a group that has any `.cleaned` file, and completes the swap
 /// of a group whose files are all `.swap`. Each rename that affects this decision is therefore made durable before the
 /// next step:
 ///
@@ -31,6 +31,9 @@ public struct CleanedSegment: Sendable {
     let segmentInfo: SealedSegmentInfo
     /// The producer state after the segment's batches, if the segment replaces missing records.
     var producers: ProducerStateTable?
+
+    /// The offsets of the segments that this segment replaces.
+    var offsets: Range<Offset> { segmentInfo.baseOffset..<segmentInfo.nextOffset }
 
     private static let indexes = SegmentRewriter.kinds.filter { $0 != .log }
 

@@ -64,6 +64,14 @@ struct CleaningPlan: Sendable {
         let size: Int
         let path: String
         let indexEntries: Int
+        let spans: SegmentSpans
+        let damage: [SegmentDamage]
+
+        init(_ segment: Segment) {
+            (baseOffset, nextOffset, size) = (segment.baseOffset, segment.nextOffset, segment.size)
+            (path, indexEntries) = (segment.path(.log), segment.offsetIndex.count)
+            (spans, damage) = (segment.spans, segment.damage)
+        }
     }
 
     let directory: String

@@ -77,13 +77,18 @@ struct CompactionTask: SegmentRewriteTask {
 
     /// Validates the batch's offsets and leader epoch against the surrounding log, because the CRC does not cover them.
     private func check(
-        _ header: RecordBatchHeader, in source: CleaningPlan.SourceSegment
+        _ header: RecordBatchHeader, at scanner: BatchScanner, in source: CleaningPlan.SourceSegment
     ) throws(LogError) {
         guard header.baseOffset >= verifiedUpTo, header.nextOffset <= source.nextOffset else {
             throw .unexpectedOffset(expected: verifiedUpTo, found: header.baseOffset)
         }
         guard matchesEpochCache(header, plan.epochs) else {
             throw .unexpectedEpoch(header.partitionLeaderEpoch, at: header.baseOffset)
+        }
+        let point = LogPoint(
+            segment: source.baseOffset, position: scanner.position, offset: verifiedUpTo)
+        guard try source.spans.confirm(header, at: point, in: scanner.file) else {
+            throw .unexpectedOffset(expected: verifiedUpTo, found: header.baseOffset)
         }
     }
 
@@ -109,7 +114,7 @@ struct CompactionTask: SegmentRewriteTask {
         let source = plan.sources[index]
         var scanner = try scanner(source, position)
         while scanner.position - position < Self.stepSize, let header = try scanner.header() {
-            try check(header, in: source)
+            try check(header, at: scanner, in: source)
             guard try addToOffsetMap(header, &scanner) else { return beginFiltering() }
             scanner.skip(header)
             verifiedUpTo = header.nextOffset
@@ -207,7 +212,7 @@ struct CompactionTask: SegmentRewriteTask {
             horizon: plan.horizon, now: plan.now, end: outcome.cleanedUpTo)
         let before = outcome.bytesWritten
         while scanner.position - position < Self.stepSize, let header = try scanner.header() {
-            try check(header, in: source)
+            try check(header, at: scanner, in: source)
             let batch = try Self.readVerifiedBatch(header, &scanner)
             try write(batch, filter)
             scanner.skip(header)
@@ -253,8 +258,6 @@ struct CompactionTask: SegmentRewriteTask {
         guard let segmentInfo = rewriter?.segmentInfo else {
             preconditionFailure("the compacted segment has not been written")
         }
-        // The directory sync that prepares the swap also makes this marker durable.
-        try segmentInfo.offsetGap?.create(in: plan.directory, on: fileSystem)
         rewriter = nil
         phase = .filtering(group: group + 1, source: range.upperBound, position: 0)
         return .ready(

@@ -52,6 +52,7 @@ public final class SegmentRewriteJob: Sendable {
     /// True for a compaction, false for a repair.
     let isCompaction: Bool
     private let fileSystem: any FileSystem
+    private let manifest: ManifestFile
     private let state: Mutex<State>
 
     private struct State {
@@ -65,7 +66,8 @@ public final class SegmentRewriteJob: Sendable {
         var isSwapPrepared = false
     }
 
-    init(_ work: any SegmentRewriteTask, on fileSystem: any FileSystem) {
+    init(_ work: any SegmentRewriteTask, _ manifest: ManifestFile, on fileSystem: any FileSystem) {
+        self.manifest = manifest
         self.fileSystem = fileSystem
         isCompaction = work is CompactionTask
         state = Mutex(State(work: work))
@@ -108,6 +110,8 @@ public final class SegmentRewriteJob: Sendable {
             do throws(LogError) {
                 if case .ready(let group, _) = try outcome.get() {
                     state.isSwapPrepared = true
+                    // A segment for missing records replaces no claimed bytes, and a crash must not forget the loss.
+                    if group.producers == nil { try manifest.beginSwap(of: group.offsets) }
                     try group.prepareSwap(on: fileSystem)
                 }
                 return outcome
@@ -165,7 +169,9 @@ public final class SegmentRewriteJob: Sendable {
             defer { state.waiting = nil }
             return state.waiting
         }
-        try waiting?.abortSwap(on: fileSystem)
+        guard let waiting else { return }
+        try waiting.abortSwap(on: fileSystem)
+        manifest.endSwap()
     }
 
     /// Removes the files that an abandoned compaction or repair has written. Blocks on disk I/O.

@@ -62,7 +62,7 @@ struct SegmentRewriter: Sendable {
     /// Appends a batch to the segment.
     mutating func append(_ batch: RecordBatchView) throws(LogError) {
         let header = batch.header
-        precondition(header.baseOffset >= segmentInfo.recordsEnd, "batch offsets must ascend")
+        precondition(header.baseOffset >= segmentInfo.spans.end.offset, "batch offsets must ascend")
         precondition(
             header.nextOffset <= segmentInfo.nextOffset, "the batch must end within the segment")
         if header.maxTimestamp > segmentInfo.maxTimestamp {
@@ -77,7 +77,7 @@ struct SegmentRewriter: Sendable {
         }
         segmentInfo.size += header.sizeInBytes
         bytesSinceIndexEntry += header.sizeInBytes
-        segmentInfo.recordsEnd = header.nextOffset
+        segmentInfo.spans.append(header)
         waiting.append(batch.bytes)
         waitingBytes += header.sizeInBytes
         if waitingBytes >= Self.writeSize { try write() }
@@ -111,6 +111,7 @@ struct SegmentRewriter: Sendable {
             if let written = try index.write() { files.append(written) }
         }
         segmentInfo.aborted = aborted
+        segmentInfo.spans.setAborted(aborted)
         segmentInfo.offsetEntries = offsetIndex.count
         segmentInfo.lastOffsetEntry = offsetIndex.last
         segmentInfo.timeEntries = timeIndex.count

@@ -3,7 +3,7 @@ public import Ports
 
 /// The steps that keep the log of a deleted topic and bring it back (decision 0154).
 extension PartitionLog {
-    /// Records the log's offsets in its directory, gives the directory the `-delete` suffix, and closes the log. The
+    /// Records the log's offsets in its manifest, gives the directory the `-delete` suffix, and closes the log. The
     /// unique part of the new name is `deletedTopic`. This method does not sync, so it may run on an event loop.
     ///
     /// - Returns: The new path and the offsets, or nil if the log has no files.
@@ -12,23 +12,23 @@ extension PartitionLog {
     ) throws(LogError) -> (path: String, state: DeletedLogState)? {
         guard isOnDisk else { return nil }
         var state = DeletedLogState(of: self, highWatermark: highWatermark)
-        do throws(FileError) {
-            // If a crash has interrupted a restore, the log was opened without its checkpoint values.
-            if let earlier = try DeletedLogState.read(in: directory, on: fileSystem),
-                earlier.logEndOffset == state.logEndOffset
-            {
-                state.logStartOffset = max(state.logStartOffset, earlier.logStartOffset)
-                state.cleanedUpTo = max(state.cleanedUpTo, earlier.cleanedUpTo)
-                state.highWatermark = max(state.highWatermark, earlier.highWatermark)
-            }
-            try state.write(in: directory, on: fileSystem)
-        } catch {
-            // The name must become free even on a full disk. A log without a marker file is verified completely.
-            guard error.kind == .noSpace || error.kind == .tooManyOpenFiles else {
-                throw .file(error)
-            }
+        // If a crash has interrupted a restore, the log was opened without its checkpoint values.
+        if let earlier = local.manifest.head.retained, earlier.logEndOffset == state.logEndOffset {
+            state.logStartOffset = max(state.logStartOffset, earlier.logStartOffset)
+            state.cleanedUpTo = max(state.cleanedUpTo, earlier.cleanedUpTo)
+            state.highWatermark = max(state.highWatermark, earlier.highWatermark)
         }
+        // The name must become free even on a full disk. A log without these offsets is verified completely.
+        local.manifest.edit { [state] in $0.retained = state }
+        try local.storeManifestIfPossible(by: .nextCheckpoint)
         return try renameForDeletion(deletedTopic.uuid).map { (path: $0, state: state) }
+    }
+
+    /// Removes the offsets that `renameForRetention` has recorded, once the checkpoint files list the restored log.
+    public func endRetention() throws(LogError) {
+        guard isOnDisk else { return }
+        local.manifest.edit { $0.retained = nil }
+        try local.storeManifestIfPossible(by: .nextCheckpoint)
     }
 
     /// Returns the topic and partition of the log that `renameForRetention` has moved to `path`. Returns nil for any
@@ -50,7 +50,7 @@ extension PartitionLog {
             try DeletedLogState.read(in: path, on: fileSystem)
         }
         guard state == nil else { return (id, name, state) }
-        // A power failure may have lost the marker file, but not the topic ID in the directory's name.
+        // A power failure may have lost the offsets, but not the topic ID in the directory's name.
         do throws(LogError) {
             return try PartitionMetadataFile(in: path, on: fileSystem).read() == id
                 ? (id, name, nil) : nil
@@ -79,7 +79,7 @@ extension PartitionLog {
         }
         var history = state?.checkpointState ?? LogCheckpointState()
         history.wasCleanShutdown = false
-        history.allowsOffsetGaps = state == nil
+
         // Recovery sets a corrupt tail aside instead of skipping the corrupt batches. The copy is then shorter than an
         // intact copy, so it does not lead. The log is two levels below the store's directory.
         let storeDirectory = PathName.parent(of: PathName.parent(of: path))
@@ -98,19 +98,37 @@ extension PartitionLog {
                 path: path,
                 reason: "the records before offset \(firstOffset.rawValue) are missing")
         }
-        do throws(LogError) {
-            try log.flush()
-            // The checkpoint files do not list the restored log yet.
-            try log.recordGapsOfActiveSegment()
-        } catch {
-            log.closeWithoutSync()
-            throw error
-        }
         var verified = DeletedLogState(of: log, highWatermark: state?.highWatermark ?? .zero)
-        try log.close()
         verified.recoveryPoint = verified.logEndOffset
-        try onDisk { () throws(FileError) in try verified.write(in: path, on: fileSystem) }
-        try syncing { () throws(FileError) in try fileSystem.syncDirectory(path) }
+        try log.close()
+        log.local.manifest.edit { [verified] in $0.retained = verified }
+        try log.local.storeManifest(by: .now)
         return verified
+    }
+}
+
+extension DeletedLogState {
+    init(of log: PartitionLog, highWatermark: Offset) {
+        self.init()
+        (logStartOffset, recoveryPoint, cleanedUpTo) = (
+            log.earliestOffset, log.recoveryPoint, log.cleanedUpTo
+        )
+        (self.highWatermark, logEndOffset, size) = (highWatermark, log.logEndOffset, log.size)
+    }
+
+    /// Reads the state of the retained log in `directory`. Returns nil if the log has no such state.
+    public static func read(in directory: String, on fileSystem: any FileSystem) throws(FileError)
+        -> DeletedLogState?
+    {
+        let names = try fileSystem.list(directory).map(\.name)
+        return try ManifestHead.read(in: directory, on: fileSystem)?.retained
+            ?? LegacyMarkers(names).retained
+    }
+
+    /// The checkpoint values with which a log is opened after `PartitionLog.verifyForRestore` has closed it.
+    public var checkpointState: LogCheckpointState {
+        LogCheckpointState(
+            wasCleanShutdown: true, recoveryPoint: recoveryPoint, logStartOffset: logStartOffset,
+            cleanedUpTo: cleanedUpTo)
     }
 }

@@ -13,7 +13,7 @@ struct MissingRecordsRepairTask: SegmentRewriteTask {
     private enum Phase {
         case awaitingBatches
         /// An operator has accepted the loss, and these batches take the place of the records.
-        case substituting([SharedBytes])
+        case substituting([RecordBatchView])
         case written
         case done
     }
@@ -60,38 +60,17 @@ struct MissingRecordsRepairTask: SegmentRewriteTask {
     /// - Parameter stillOpen: The transactions that are known to continue after the missing records.
     mutating func acceptLoss(stillOpen: [OpenTransaction], timestamp: Timestamp) throws(LogError) {
         let ended = producers.open.filter { !stillOpen.contains($0) }
-            .compactMap { producers.entry($0.producerID) }
-        let end =
-            offsets.lowerBound + min(offsets.upperBound - offsets.lowerBound, Int64(Int32.max))
-        let firstUnused = offsets.lowerBound + Int64(ended.count)
-        guard firstUnused <= end else {
-            throw .corruptFile(
-                path: directory, reason: "the missing offsets cannot hold all abort markers")
-        }
-        var batches = ended.map {
-            RecordBatchBuilder.endTransaction(
-                EndTransactionMarker(
-                    isCommit: false, coordinatorEpoch: max($0.coordinatorEpoch, 0)),
-                producerID: $0.producerID, producerEpoch: $0.epoch, timestamp: timestamp)
-        }
-        if firstUnused < end {
-            batches.append(RecordBatchBuilder.emptyBatch(firstUnused..<end, timestamp: timestamp))
-        }
         verifiedUpTo = offsets.lowerBound
-        phase = .substituting(batches)
+        phase = .substituting(
+            try RecordBatchBuilder.substitutes(
+                for: offsets, aborting: ended, of: producers, epochs: epochs, timestamp: timestamp))
     }
 
     mutating func step() throws(LogError) -> SegmentRewriteJob.Progress {
         switch phase {
         case .awaitingBatches: return .needsBatches(from: verifiedUpTo, below: offsets.upperBound)
         case .substituting(let batches):
-            for bytes in batches {
-                var sequence = RecordBatchSequence(bytes)
-                guard var batch = try sequence.nextVerified() else { continue }
-                batch.stamp(baseOffset: verifiedUpTo)
-                batch.stamp(partitionLeaderEpoch: epoch(at: verifiedUpTo) ?? .none)
-                try write(batch)
-            }
+            for batch in batches { try write(batch) }
             return try finish()
         case .written: return try finish()
         case .done: return .done(CleanerStats(cleanedUpTo: .zero))
@@ -168,14 +147,49 @@ struct MissingRecordsRepairTask: SegmentRewriteTask {
 }
 
 extension RecordBatchBuilder {
+    /// Builds the batches that take the place of lost records: an abort marker for each of the `transactions`, and one
+    /// empty batch for the other offsets. The batches cover at most as many offsets as fit into one segment.
+    static func substitutes(
+        for offsets: Range<Offset>, aborting transactions: [OpenTransaction],
+        of producers: ProducerStateTable,
+        epochs: LeaderEpochCache, timestamp: Timestamp
+    ) throws(LogError) -> [RecordBatchView] {
+        let entries = transactions.compactMap { producers.entry($0.producerID) }
+        let end =
+            offsets.lowerBound + min(offsets.upperBound - offsets.lowerBound, Int64(Int32.max))
+        let firstUnused = offsets.lowerBound + Int64(entries.count)
+        guard firstUnused <= end else {
+            throw .corruptFile(
+                path: "offset \(offsets.lowerBound.rawValue)",
+                reason: "the lost offsets cannot hold an abort marker for each open transaction")
+        }
+        var encoded = entries.map {
+            endTransaction(
+                EndTransactionMarker(
+                    isCommit: false, coordinatorEpoch: max($0.coordinatorEpoch, 0)),
+                producerID: $0.producerID, producerEpoch: $0.epoch, timestamp: timestamp)
+        }
+        if firstUnused < end { encoded.append(emptyBatch(firstUnused..<end, timestamp: timestamp)) }
+        var batches: [RecordBatchView] = []
+        for bytes in encoded {
+            var sequence = RecordBatchSequence(bytes)
+            guard var batch = try sequence.nextVerified() else { continue }
+            let offset = offsets.lowerBound + Int64(batches.count)
+            batch.stamp(baseOffset: offset)
+            batch.stamp(
+                partitionLeaderEpoch: epochs.epoch(at: offset) ?? epochs.entries.first?.epoch
+                    ?? .none)
+            batches.append(batch)
+        }
+        return batches
+    }
+
     /// Builds a batch without records that covers `offsets`. Compaction leaves such batches too, so Kafka and its
     /// clients read past them.
-    static func emptyBatch(
-        _ offsets: Range<Offset>, epoch: LeaderEpoch = .none, timestamp: Timestamp? = nil
-    ) -> SharedBytes {
+    private static func emptyBatch(_ offsets: Range<Offset>, timestamp: Timestamp) -> SharedBytes {
         var options = Options()
         options.baseOffset = offsets.lowerBound
-        options.partitionLeaderEpoch = epoch
+
         options.maxTimestamp = timestamp
         do {
             return try RecordBatchBuilder(options).finish(lastOffset: offsets.upperBound - 1)

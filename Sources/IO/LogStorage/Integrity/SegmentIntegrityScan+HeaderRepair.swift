@@ -3,8 +3,9 @@ internal import Ports
 internal import Records
 
 extension SegmentIntegrityScan {
+    private typealias Patch = BatchHeaderRepair.Patch
     /// Repairs the segment's first corrupt batch in place, if the damage is a flipped bit in its header. Returns true
-    /// after a repair. This is the last resort for a partition that has no other replica. Blocks on disk I/O.
+    /// after a repair. This is the last resort if no other replica has the batch. Blocks on disk I/O.
     public func repairHeader() throws(LogError) -> Bool {
         let (path, fileSystem) = (path, fileSystem)
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .readWrite) }
@@ -16,31 +17,33 @@ extension SegmentIntegrityScan {
         return true
     }
 
-    private func headerPatch(in file: any File) throws(LogError) -> BatchHeaderRepair.Patch? {
+    private func headerPatch(in file: any File) throws(LogError) -> Patch? {
         var scanner = BatchScanner(file, from: 0, to: size, window: Self.stepSize)
-        var preceding: [BatchHeaderRepair.VerifiedBatch] = []
+        let search = BatchSearch(file: file, end: size)
         var expected = baseOffset
-        while let header = try scanner.header(), header.baseOffset >= expected,
-            header.nextOffset <= nextOffset, try scanner.batch(header).isCRCValid()
-        {
-            if header.baseOffset == expected, let epoch = epochs.epoch(at: expected),
-                (epoch.rawValue ^ header.partitionLeaderEpoch.rawValue).nonzeroBitCount == 1
+        while let header = try scanner.header(), try scanner.batch(header).isCRCValid() {
+            let bytes = scanner.position..<scanner.position + header.sizeInBytes
+            let spanEpoch = spans.span(at: bytes.lowerBound)?.epoch
+            if header.baseOffset != expected {
+                // Without a consecutive span, the following batch must confirm that there is no gap.
+                let following = try search.header(at: bytes.upperBound)?.baseOffset ?? nextOffset
+                if spanEpoch != nil || following - expected == Int64(header.lastOffsetDelta) + 1 {
+                    return Patch(
+                        bytes, at: RecordBatchHeader.FieldOffset.baseOffset, expected.rawValue)
+                }
+            } else if let epoch = spanEpoch ?? epochs.epoch(at: expected),
+                epoch != header.partitionLeaderEpoch,
+                spanEpoch != nil
+                    || (epoch.rawValue ^ header.partitionLeaderEpoch.rawValue).nonzeroBitCount == 1
             {
-                return BatchHeaderRepair.Patch(
-                    scanner.position..<scanner.position + header.sizeInBytes,
-                    at: RecordBatchHeader.FieldOffset.partitionLeaderEpoch, epoch.rawValue)
+                return Patch(
+                    bytes, at: RecordBatchHeader.FieldOffset.partitionLeaderEpoch, epoch.rawValue)
             }
-            let batch = BatchHeaderRepair.VerifiedBatch(
-                position: scanner.position, header: header, expectedOffset: expected)
-            preceding = Array(preceding.suffix(1)) + [batch]
             expected = header.nextOffset
             scanner.skip(header)
         }
-        guard scanner.position < size else { return nil }
         return try BatchHeaderRepair(
-            search: BatchSearch(file: file, end: size), position: scanner.position,
-            expectedOffset: expected,
-            preceding: preceding, nextSegmentOffset: nextOffset
+            search: search, position: scanner.position, expectedOffset: expected
         ).patch()
     }
 }

@@ -52,6 +52,10 @@ public struct SegmentIntegrityScan: Sendable {
     private var transactions: TransactionIndexVerifier
     private var maxTimestamp = Timestamp.none
     let epochs: LeaderEpochCache
+    /// The spans that the batches must match.
+    let spans: SegmentSpans
+    /// The spans of the batches that the scan has verified.
+    private(set) var computedSpans: SegmentSpans
     /// The start offset of the previously scanned batch. The scan trusts that batch's offsets only once the next batch
     /// is found not to overlap them.
     private var previous: Offset
@@ -73,6 +77,8 @@ public struct SegmentIntegrityScan: Sendable {
         expected = segment.baseOffset
         previous = segment.baseOffset
         self.epochs = epochs
+        spans = segment.spans
+        computedSpans = SegmentSpans(in: segment.baseOffset)
         transactionsPath = segment.path(.transactionIndex)
         transactions = TransactionIndexVerifier(from: segment.baseOffset, [])
         offsets = IndexEntryCursor(path: segment.path(.offsetIndex))
@@ -108,6 +114,7 @@ public struct SegmentIntegrityScan: Sendable {
             scanner.skip(header)
             position = scanner.position
             digest.add(header)
+            computedSpans.append(header)
         }
         rangeDigests.append(
             RangeDigest(end: expected, digest: digest, hasAllRecords: hasAllRecords))
@@ -177,6 +184,14 @@ public struct SegmentIntegrityScan: Sendable {
             return corrupt("\(batchError)")
         } catch {
             throw error
+        }
+        let point = LogPoint(segment: baseOffset, position: scanner.position, offset: expected)
+        guard try spans.confirm(header, at: point, in: scanner.file) else {
+            let span = spans.span(at: point.position)
+            return corrupt(
+                "a base offset or a leader epoch contradicts the manifest",
+                until: span?.epoch == nil
+                    ? span?.end.offset : expected + Int64(header.lastOffsetDelta) + 1)
         }
         previous = expected
         expected = header.nextOffset

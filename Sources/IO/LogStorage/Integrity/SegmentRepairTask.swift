@@ -70,6 +70,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
     /// The last batch read from the local segment, which is not written yet. The repair writes it once the next batch
     /// is found not to overlap its offsets.
     private var held: RecordBatchView?
+    /// The digest of the written batches that belong to the sparse spans of the source segment.
+    private var sparseDigest: UInt64 = 0
 
     /// - Parameters:
     ///   - isCompacted: true if compaction may have removed records from the segment.
@@ -139,11 +141,20 @@ struct SegmentRepairTask: SegmentRewriteTask {
         }
         if scanner.batchError != nil { _ = try writeHeld() }
         if scanner.batchError != nil || (scanner.position >= end && end < source.size) {
-            phase = .awaitingBatches(corruptRange(upTo: source.nextOffset, nil, nil))
+            phase = .awaitingBatches(unreadableRange(at: scanner.position))
         } else {
             phase = scanner.position >= end ? .written : .copying(position: scanner.position)
         }
         return .inProgress(bytes: scanner.position - begin)
+    }
+
+    /// Returns the corrupt range whose batch boundaries are unreadable from `position` on. It ends where recovery has
+    /// found the next valid batch, or else with the segment.
+    private func unreadableRange(at position: Int) -> CorruptRange {
+        let known = source.damage.first {
+            $0.bytes.contains(position) && $0.end.position < source.size
+        }
+        return corruptRange(upTo: known?.end.offset ?? source.nextOffset, known?.end.position, nil)
     }
 
     private func corruptRange(upTo end: Offset, _ position: Int?, _ lost: [CorruptBatchIdentity]?)
@@ -161,6 +172,7 @@ struct SegmentRepairTask: SegmentRewriteTask {
     private func corruptRange(
         from scanner: BatchScanner, _ suspect: RecordBatchView?
     ) throws(LogError) -> CorruptRange {
+        let start = scanner.position
         var scanner = scanner
         var lost = suspect.map { [CorruptBatchIdentity($0)] } ?? []
         while lost.count <= Self.maxCorruptBatches, let corruptHeader = try scanner.header() {
@@ -172,7 +184,7 @@ struct SegmentRepairTask: SegmentRewriteTask {
             }
         }
         let isAll = scanner.batchError == nil && scanner.position >= source.size
-        return corruptRange(upTo: source.nextOffset, nil, isAll ? lost : nil)
+        return isAll ? corruptRange(upTo: source.nextOffset, nil, lost) : unreadableRange(at: start)
     }
 
     private func isIntact(
@@ -218,6 +230,11 @@ struct SegmentRepairTask: SegmentRewriteTask {
     private mutating func write(_ batch: RecordBatchView) throws(LogError) {
         transactions.process(batch.header, try batch.marker())
         try rewriter?.append(batch)
+        let spans = source.spans.all
+        let index = spans.firstIndexAfter { $0.end.offset > batch.baseOffset }
+        if index < spans.count, case .sparse = spans[index].kind {
+            sparseDigest &+= LogSpan.digest(of: batch.header)
+        }
         expected = batch.header.nextOffset
     }
 
@@ -288,6 +305,14 @@ struct SegmentRepairTask: SegmentRewriteTask {
     }
 
     private mutating func finish() throws(LogError) -> SegmentRewriteJob.Progress {
+        // The offsets of a compacted segment can be wrong and still ascend. The repair must not confirm them.
+        let claimed = source.spans.all.reduce(UInt64(0)) { sum, span in
+            if case .sparse(let digest) = span.kind { sum &+ digest } else { sum }
+        }
+        guard sparseDigest == claimed else {
+            throw .corruptFile(
+                path: source.path, reason: "the offsets of the batches contradict the manifest")
+        }
         try rewriter?.finish(aborted: transactions.expectedEntries)
         guard let segmentInfo = rewriter?.segmentInfo else {
             preconditionFailure("the repaired segment has not been written")

@@ -20,6 +20,9 @@ public struct FlushRequest: Sendable {
     let directoryChanges: Int
     let parentChanges: Int
     let epochsChanged: Int
+    /// The span that the manifest may claim after the sync.
+    let lastSpan: LogSpan
+    let manifest: ManifestFile.SyncRequest
 
     /// Syncs all files and paths on the calling thread. Blocks on disk I/O.
     public func sync(on fileSystem: any FileSystem) throws(FileError) {
@@ -39,9 +42,11 @@ struct FlushState {
     /// Counts file creations, renames and removals in the log's directory. `directorySynced` counts the durable ones.
     var directoryChanges = 0
     var directorySynced = 0
-    /// The recent changes of the log start marker: the value of `directoryChanges` that includes each change, and the
-    /// log start offset before that change.
-    var logStartChanges: [(directoryChange: Int, previous: Offset)] = []
+    /// The recent changes of the manifest's start offset: the number of the write that stores each change, and the log
+    /// start offset before that change.
+    var logStartChanges: [(write: UInt64, previous: Offset)] = []
+    /// The error of a manifest write that its caller could not report. The next checkpoint throws it.
+    var manifestFailure: LogError?
     /// The number of changes to the partition directory's entry in its parent directory. `parentSynced` is the number
     /// that have been synced.
     var parentChanges = 0

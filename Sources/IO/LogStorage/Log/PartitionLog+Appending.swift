@@ -63,7 +63,7 @@ extension PartitionLog {
             if header.baseOffset > expected { endAfterGap = header.nextOffset }
             expected = header.nextOffset
         }
-        if let endAfterGap { try recordGap(beforeBatchEndingAt: endAfterGap) }
+        if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
         return try write(bytes[0..<whole], headers, now: now)
     }
 
@@ -163,8 +163,10 @@ extension PartitionLog {
         try active.append([bytes], batches, settings: configuration)
         for batch in batches {
             updateEpochCache(of: batch)
-            try updateProducerState(
-                of: batch, markers.isEmpty ? nil : markers[batch.baseOffset], in: active)
+            let marker = markers.isEmpty ? nil : markers[batch.baseOffset]
+            if let aborted = try updateProducerState(of: batch, marker, in: active) {
+                active.spans.addAborted(aborted)
+            }
         }
         flushState.bytesSinceSnapshot += bytes.count
         active.writeIndexes()

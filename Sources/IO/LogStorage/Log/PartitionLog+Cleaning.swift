@@ -7,7 +7,7 @@ internal import ProducerState
 /// output.
 ///
 /// Only sealed segments below both the last stable offset and the checkpointed recovery point are compacted. Recovery
-/// therefore never verifies a compacted segment, whose offset gaps would look like corruption.
+/// therefore never replays the producer state from a compacted segment.
 extension PartitionLog {
     public var isCleaning: Bool { cleaning != nil }
 
@@ -19,14 +19,16 @@ extension PartitionLog {
     ) throws(LogError) -> LogToClean? {
         try checkOpen()
         // Missing abort markers would make aborted records replace committed records.
-        guard !hasMissingRecords else { return nil }
+        guard segments.allSatisfy({ !$0.isMissing && $0.damage.isEmpty }) else { return nil }
         let first = cleanedUpTo > logEndOffset ? logStartOffset : max(cleanedUpTo, logStartOffset)
         var (clean, dirty) = (Int64(0), Int64(0))
         var end = segments[0].baseOffset
         var compactionDelay = Duration.zero
+        let lastListedSegment = local.manifest.head.syncedPoint.segment
         for segment in segments.dropLast() {
             guard segment.nextOffset <= lastStableOffset,
-                segment.nextOffset < minCheckpointedRecoveryPoint
+                segment.nextOffset < minCheckpointedRecoveryPoint,
+                segment.baseOffset < lastListedSegment
             else { break }
             if segment.nextOffset > first {
                 guard try !isWithinMinCompactionLag(segment, rules.minCompactionLag, now) else {
@@ -74,11 +76,7 @@ extension PartitionLog {
         precondition(cleaning == nil, "a compaction or repair of this log is already running")
         var sources: [CleaningPlan.SourceSegment] = []
         for segment in segments.dropLast() where segment.nextOffset <= logToClean.end {
-            sources.append(
-                CleaningPlan.SourceSegment(
-                    baseOffset: segment.baseOffset, nextOffset: segment.nextOffset,
-                    size: segment.size, path: segment.path(.log),
-                    indexEntries: segment.offsetIndex.count))
+            sources.append(CleaningPlan.SourceSegment(segment))
         }
         let plan = CleaningPlan(
             directory: directory, sources: sources, firstDirty: logToClean.firstDirty,
@@ -88,7 +86,8 @@ extension PartitionLog {
             epochs: epochs,
             configuration: configuration,
             deleteRetention: rules.deleteRetention, resources: resources, now: now)
-        let job = SegmentRewriteJob(CompactionTask(plan, on: fileSystem), on: fileSystem)
+        let job = SegmentRewriteJob(
+            CompactionTask(plan, on: fileSystem), local.manifest, on: fileSystem)
         cleaning = job
         return job
     }
@@ -133,18 +132,16 @@ extension PartitionLog {
             throw .file(cause)
         }
         let segment = Segment(group.segmentInfo, in: directory, on: fileSystem, now: now)
-        segments.replaceSubrange(first..<first + group.replaced.count, with: [segment])
+        let hadDamage = old.contains { !$0.damage.isEmpty }
+        local.segments.replaceSubrange(first..<first + group.replaced.count, with: [segment])
         flushState.directoryChanges += 1
-        if job.isCompaction, let gap = group.segmentInfo.offsetGap {
-            gaps.afterSegments.insert(gap)
+        if group.producers != nil, segment.recordsEnd < segment.nextOffset {
+            try insertPlaceholder(
+                for: segment.recordsEnd..<segment.nextOffset, producers: group.producers, now: now)
         }
-        if group.producers != nil {
-            try removeMarkers([SegmentMarker(.acceptedLoss, segment.offsets)])
-        }
-        if group.producers != nil || lacksRecords(segment, below: segment.nextOffset) {
-            try insertPlaceholder(after: segment, producers: group.producers, now: now)
-        }
-        refreshMarkers()
+        local.manifest.endSwap()
+        local.spansChanged(in: group.offsets)
+        if hadDamage { try restoreProducers(afterRepairing: segment, now: now) }
         return removal
     }
 

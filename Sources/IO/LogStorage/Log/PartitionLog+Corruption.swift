@@ -7,16 +7,17 @@ extension PartitionLog {
     /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`. The whole segment
     /// must be below `bound`, the checkpointed recovery point and the durable offset; otherwise the result is nil. The
     /// active segment therefore qualifies only if it has had no recent appends. Missing records need only be below
-    /// `bound`.
+    /// `bound`, and a sealed segment with known damage need not be checkpointed.
     public func scan(from offset: Offset, below bound: Offset) -> SegmentIntegrityScan? {
         let limit = min(bound, minCheckpointedRecoveryPoint, durableOffset)
         let segment = segments.first {
             $0.baseOffset >= offset
                 && ($0.size > 0 || $0.isMissing && $0.nextOffset > logStartOffset)
         }
-        guard let segment, segment.nextOffset <= (segment.isMissing ? bound : limit) else {
-            return nil
-        }
+        guard let segment else { return nil }
+        let isRepairable = !segment.damage.isEmpty && segment !== active
+        let end = segment.isMissing ? bound : isRepairable ? min(bound, durableOffset) : limit
+        guard segment.nextOffset <= end else { return nil }
         return SegmentIntegrityScan(segment, isSealed: segment !== active, epochs: epochs)
     }
 
@@ -36,6 +37,27 @@ extension PartitionLog {
     /// Returns true if the scanned segment is still part of the log and unchanged.
     public func containsSegment(_ scan: SegmentIntegrityScan) -> Bool { segment(of: scan) != nil }
 
+    /// Records that `scan` has found no corruption. The spans that it has computed replace unverified spans.
+    public func segmentVerified(_ scan: SegmentIntegrityScan) throws(LogError) {
+        guard !isClosed, let segment = segment(of: scan), segment.spans.hasUnverified,
+            segment.damage.isEmpty, segment.baseOffset < local.syncedSpan.end.segment
+        else { return }
+        var spans = scan.computedSpans
+        spans.setAborted(try segment.transactionIndex.transactions())
+        (segment.spans, segment.verifiedSpans) = (spans, [])
+        local.spansChanged(in: segment.offsets)
+    }
+
+    /// Forgets the damage that `scan.repairHeader` has removed. Blocks on disk I/O.
+    public func headerRepaired(_ scan: SegmentIntegrityScan, now: Timestamp) throws(LogError) {
+        guard !isClosed, let segment = segment(of: scan), !segment.damage.isEmpty else { return }
+        for damage in segment.damage
+        where try segment.firstInvalidPoint(from: damage.start, upTo: damage.end.position) == nil {
+            segment.damage.removeAll { $0 == damage }
+        }
+        try restoreProducers(afterRepairing: segment, now: now)
+    }
+
     private func segment(of scan: SegmentIntegrityScan) -> Segment? {
         segments.first {
             $0.baseOffset == scan.baseOffset && $0.nextOffset == scan.nextOffset
@@ -46,33 +68,37 @@ extension PartitionLog {
     /// Starts to repair a corrupt segment, rolling it first if it is the active segment. No segment is deleted or
     /// compacted during the repair. Returns nil if the segment is no longer part of the log or another job is running.
     ///
-    /// - Parameters:
-    ///   - isCompacted: true if any replica may have compacted the segment. See `SegmentRepairTask`.
-    ///   - acceptsLoss: true to replace missing records with an empty batch, and to abort the transactions whose
-    ///     markers are missing.
+    /// - Parameter isCompacted: True if any replica may have compacted the segment. See `SegmentRepairTask`.
+
     public func beginRepair(
-        _ scan: SegmentIntegrityScan, isCompacted: Bool = false, acceptsLoss: Bool = false,
-        now: Timestamp
+        _ scan: SegmentIntegrityScan, isCompacted: Bool = false, now: Timestamp
     ) throws(LogError) -> SegmentRewriteJob? {
         try checkOpen()
         guard cleaning == nil, let segment = segment(of: scan) else { return nil }
         let isCompacted = isCompacted || self.isCompacted(from: segment.baseOffset)
         if segment.isMissing {
-            let task = try repairTask(
-                for: segment, isCompacted: isCompacted, acceptsLoss: acceptsLoss, now: now)
-            cleaning = SegmentRewriteJob(task, on: fileSystem)
-            return cleaning
+            return try beginJob(repairTask(for: segment, isCompacted: isCompacted))
         }
         if segment === active { try roll(now: now) }
-        let source = CleaningPlan.SourceSegment(
-            baseOffset: segment.baseOffset, nextOffset: segment.nextOffset, size: segment.size,
-            path: segment.path(.log), indexEntries: segment.offsetIndex.count)
-        let job = SegmentRewriteJob(
+        return try beginJob(
             SegmentRepairTask(
-                source, isCompacted: isCompacted,
+                CleaningPlan.SourceSegment(segment), isCompacted: isCompacted,
                 aborted: try segment.storedAbortedTransactions(), in: directory, epochs: epochs,
-                indexInterval: configuration.indexIntervalBytes, on: fileSystem),
-            on: fileSystem)
+                indexInterval: configuration.indexIntervalBytes, on: fileSystem))
+    }
+
+    /// Starts a repair. The manifest must first claim the whole log, so that it lists each loss and its synced point is
+    /// not in a segment that the repair replaces. Blocks briefly on disk I/O.
+    func beginJob(_ task: any SegmentRewriteTask) throws(LogError) -> SegmentRewriteJob {
+        try complete(prepareFlush())
+        try local.storeManifest(by: .now)
+        guard local.manifest.head.syncedPoint == active.spans.end else {
+            throw .file(
+                FileError(
+                    .noSpace, operation: "write", path: local.manifest.path,
+                    reason: "No space left on device"))
+        }
+        let job = SegmentRewriteJob(task, local.manifest, on: fileSystem)
         cleaning = job
         return job
     }

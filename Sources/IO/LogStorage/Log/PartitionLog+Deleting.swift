@@ -43,11 +43,7 @@ extension PartitionLog {
             age: configuration.retentionAge, bytes: configuration.retentionBytes,
             highWatermark: highWatermark, now: now)
         guard count > 0, count < segments.count else { return nil }
-        let previous = logStartOffset
         try advanceLogStart(to: max(logStartOffset, segments[count].baseOffset))
-        // Persist the new start. Otherwise a restarted tiered log would assume that the deleted records are in tiered
-        // storage.
-        if hasTieredMarker { try persistLogStart(after: previous) }
         return try delete(first: count)
     }
 
@@ -86,15 +82,19 @@ extension PartitionLog {
     func delete(first count: Int) throws(LogError) -> SegmentRemoval? {
         guard count > 0 else { return nil }
         precondition(count < segments.count, "the active segment cannot be deleted")
-        try limitSyncedSegments(from: segments[count].baseOffset)
-        let filesToSync = try prepareRemoval(before: segments[count])
+        let pathsToSync = try prepareRemoval(before: segments[count])
+        // A restarted tiered log would otherwise assume that the deleted records are in tiered storage.
+        let start = min(earliestOffset, segments[count].baseOffset)
+        local.manifest.edit { $0.startOffset = max($0.startOffset, start) }
+        let removed = try local.removeFirstSegments(count)
+        let filesToSync = makeFlushRequest(
+            isCheckpoint: false, files: flushState.waitingForCheckpoint, paths: pathsToSync)
         var paths: [String] = []
         // Delete the oldest segment first, so that a crash midway leaves no offset gap.
-        for segment in segments.prefix(count) {
+        for segment in removed {
             paths += segment.fileKinds.reversed().map { segment.path($0) }
             segment.release()
         }
-        segments.removeFirst(count)
         flushState.directoryChanges += 1
         paths += untrackSnapshots(below: segments[0].baseOffset)
         let removal = SegmentRemoval(renaming: paths, after: filesToSync)

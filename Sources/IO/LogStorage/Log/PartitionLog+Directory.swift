@@ -3,7 +3,7 @@ public import Ports
 
 /// Creation, renaming and deletion of the log's directory.
 extension PartitionLog {
-    /// Creates the directory and `partition.metadata` if they are missing. Runs before the first append.
+    /// Creates the directory, `partition.metadata` and the manifest if they are missing. Runs before the first append.
     func ensureFilesExist() throws(LogError) {
         switch state {
         case .closed: throw .closed
@@ -23,6 +23,7 @@ extension PartitionLog {
             flushState.isTopicIDUnsynced = true
             flushState.directoryChanges += 1
         }
+        try local.storeManifest(by: .nextFlush)
         state = .present(hasMetadata: true)
     }
 
@@ -104,7 +105,7 @@ extension PartitionLog {
     public func closeWithoutSync() {
         for segment in segments { segment.release() }
         state = .closed
-        // A flush that is still in flight must not create markers at the old path.
+        // A flush that is still in flight must not write a manifest at the old path.
         flushState.generation += 1
     }
 }

@@ -2,34 +2,35 @@ public import Model
 internal import Ports
 internal import Records
 
-/// The handling of leader epochs at the end of the log that exceed the epoch in the cluster metadata (decision 0141).
+/// The handling of leader epochs at the end of the log that exceed the epoch in the cluster metadata (decision 0300).
 ///
-/// Recovery cannot detect a raised epoch if no intact batch follows. Such an epoch is either corrupt, or real because
-/// the metadata has gone back to an earlier state. An epoch that the leader epoch checkpoint listed at startup is real.
+/// After a power failure, the manifest may not describe the last batches, and recovery cannot detect a raised epoch in
+/// them. Such an epoch is either corrupt, or real because the metadata has gone back to an earlier state. An epoch that
+/// the manifest or the leader epoch checkpoint listed at startup is real.
 extension PartitionLog {
+    /// The maximum number of batches whose epochs are repaired.
+    private static let repairedEpochsMax = 64
     /// Lowers the corrupt leader epochs of the log's last batches to at most `current`. Returns true after a repair.
     ///
-    /// Lowering a real epoch could hide a divergence from other replicas. If the partition has other replicas, this
-    /// method therefore repairs only a single batch, or epochs that are implausibly high.
-    public func repairLeaderEpochs(above current: LeaderEpoch, isOnlyReplica: Bool) throws(LogError)
+    /// Lowering a real epoch could hide a divergence from other replicas, so call this only for a partition that has no
+    /// other replica.
+    public func repairLeaderEpochs(above current: LeaderEpoch) throws(LogError)
         -> Bool
     {
-        guard let first = firstEpoch(above: current),
+        guard let first = firstEpoch(above: current), isUnconfirmed(first),
             let batches = try lastBatches(from: first.startOffset)
         else { return false }
         let previous = epochs.entries.last { $0.epoch <= current }?.epoch ?? .zero
-        let acceptsSmallIncrease = isUnconfirmed(first) && (isOnlyReplica || batches.count == 1)
+
         var repaired: [LeaderEpoch] = []
         for (_, _, header) in batches {
             let (stored, lowest) = (header.partitionLeaderEpoch, repaired.last ?? previous)
             let candidates = (0..<31).map { LeaderEpoch(stored.rawValue ^ (1 << $0)) }
             let epoch = candidates.filter { $0 >= lowest && $0 <= current }.min() ?? lowest
-            let isCorrupt = acceptsSmallIncrease && (isOnlyReplica || candidates.contains(epoch))
-            guard isCorrupt || BatchSequenceRepair.isImplausible(stored, insteadOf: epoch) else {
-                return false
-            }
             repaired.append(epoch)
         }
+        try forgetSpans(
+            from: batches[0].segment, at: batches[0].position, batches[0].header.baseOffset)
         epochs.truncateEnd(at: first.startOffset)
         flushState.epochsChanged += 1
         for ((segment, position, header), epoch) in zip(batches, repaired) {
@@ -43,11 +44,28 @@ extension PartitionLog {
         return true
     }
 
-    /// Sets `gapOffset` to the first batch whose leader epoch exceeds `current` and may be corrupt, so that a follower
+    /// Durably withdraws what the manifest says about the epochs of the batches from a position on.
+    private func forgetSpans(from first: Segment, at position: Int, _ offset: Offset)
+        throws(LogError)
+    {
+        for segment in segments[segmentIndex(for: first.baseOffset)...] {
+            let start = LogPoint(segment: first.baseOffset, position: position, offset: offset)
+            segment.spans = try segment.spans(
+                upTo: segment === first ? start : LogPoint(startOf: segment.baseOffset))
+            if segment === first {
+                try local.withdraw(after: segment.spans.last, oldEnd: logEndOffset)
+            }
+            segment.spans.appendUnverified(upTo: segment.end)
+            segment.spans.setAborted(try segment.transactionIndex.transactions())
+        }
+        flushState.generation += 1
+    }
+
+    /// Sets `refetchOffset` to the first batch whose leader epoch exceeds `current` and may be corrupt, so that a follower
     /// sets these batches aside and fetches them again. The leader would reject every fetch with such an epoch.
     public func markForRefetch(epochsAbove current: LeaderEpoch) throws(LogError) {
         guard let first = firstEpoch(above: current), isUnconfirmed(first) else { return }
-        try writeGapMarker(at: first.startOffset)
+        try markUnreliable(from: first.startOffset)
     }
 
     /// Returns the first leader epoch above `current` that has records.
@@ -58,8 +76,7 @@ extension PartitionLog {
 
     /// Returns true if only the batch headers that recovery has read show this epoch.
     private func isUnconfirmed(_ entry: LeaderEpochCache.Entry) -> Bool {
-        recoveryReport.wasRecovered
-            && !checkpointedEpochs.entries.contains { $0.epoch == entry.epoch }
+        unconfirmedEpochs.contains(entry)
     }
 
     /// Returns the batches from `offset` on, or nil if there are more than flipped bits can explain.
@@ -70,7 +87,7 @@ extension PartitionLog {
         for segment in segments[segmentIndex(for: offset)...] where segment.size > 0 {
             var position = try segment.position(of: max(offset, segment.baseOffset))
             while position < segment.size, let header = try segment.header(at: position) {
-                guard batches.count < BatchSequenceRepair.maxRunLength else { return nil }
+                guard batches.count < Self.repairedEpochsMax else { return nil }
                 batches.append((segment, position, header))
                 position += header.sizeInBytes
             }

@@ -12,7 +12,9 @@ extension PartitionLog {
 
     /// Returns the files to sync to make all appends so far durable, or nil if they already are.
     public func prepareFlush() -> FlushRequest? {
-        guard isOnDisk, hasUnsynced else { return nil }
+        guard isOnDisk else { return nil }
+        deferringFailure(local.prepareManifest)
+        guard hasUnsynced else { return nil }
         return makeFlushRequest(isCheckpoint: false, files: unsyncedFiles(beside: []))
     }
 
@@ -25,6 +27,9 @@ extension PartitionLog {
             recoveryPoint = logEndOffset
             return nil
         }
+        if let failure = flushState.manifestFailure { throw failure }
+        local.manifest.checkPresence()
+        try local.prepareManifest()
         guard hasUnsaved else {
             // The log has been idle since the last checkpoint, so it does not need its file descriptors.
             releaseFiles()
@@ -48,7 +53,11 @@ extension PartitionLog {
     @discardableResult
     public func flushCompleted(_ request: FlushRequest) -> Bool {
         guard request.generation == flushState.generation else { return false }
-        defer { updateMarkers(after: request) }
+        local.flushCompleted(upTo: request.lastSpan, request.manifest)
+        if flushState.isTruncationUnsynced { limitGapsToLogEnd() }
+        deferringFailure { () throws(LogError) in
+            try local.storeManifestIfPossible(by: .nextCheckpoint)
+        }
         flushState.directorySynced = max(
             flushState.directorySynced, request.directoryChanges)
         flushState.parentSynced = max(flushState.parentSynced, request.parentChanges)
@@ -57,26 +66,33 @@ extension PartitionLog {
         if request.hasTopicID { flushState.isTopicIDUnsynced = false }
         if request.isCheckpoint {
             flushState.epochsSaved = max(flushState.epochsSaved, request.epochsChanged)
-            // A recovery point above an unconfirmed gap would make the next startup accept that gap.
-            let confirmedEnd = min(request.endOffset, gaps.firstUnconfirmed ?? request.endOffset)
-            recoveryPoint = max(recoveryPoint, confirmedEnd)
+            // The recovery point stays below corrupt batches, so that every startup finds them again.
+            let corrupt = health.damagedRanges.first { $0.cause == .corrupt }?.offsets.lowerBound
+            recoveryPoint = max(recoveryPoint, min(request.endOffset, corrupt ?? request.endOffset))
         }
         guard request.endOffset > durableOffset else { return false }
         durableOffset = request.endOffset
         return true
     }
 
-    /// Returns the files that must be synced before the segments preceding `next` are deleted. After the deletion, a
-    /// restart restores the log's start offset, end offset and producer state from these files alone. If no records
-    /// remain, the leader epoch checkpoint is included.
-    func prepareRemoval(before next: Segment) throws(LogError) -> FlushRequest {
-        let files = flushState.waitingForCheckpoint
-        var paths: [SyncPath] = []
-        if !next.isOnDisk {
-            try createFiles()
-            paths.append(try writeEpochs(isDurable: false))
+    /// Runs a write of the manifest for a caller that cannot throw. The records do not depend on the write, so the next
+    /// checkpoint reports a failure.
+    private func deferringFailure(_ write: () throws(LogError) -> Void) {
+        do throws(LogError) {
+            try write()
+        } catch {
+            // The directory is renamed shortly before the log is closed.
+            if !error.isNotFound { flushState.manifestFailure = error }
         }
-        return makeFlushRequest(isCheckpoint: false, files: files, paths: paths)
+    }
+
+    /// Returns the paths that must be synced before the segments preceding `next` are deleted. After the deletion, a
+    /// restart restores the log's end offset and producer state from the remaining files alone. If no records remain,
+    /// these files include the leader epoch checkpoint.
+    func prepareRemoval(before next: Segment) throws(LogError) -> [SyncPath] {
+        guard !next.isOnDisk else { return [] }
+        try createFiles()
+        return [try writeEpochs(isDurable: false)]
     }
 
     /// Syncs the log and advances its recovery point on the calling thread. Blocks on disk I/O.
@@ -137,7 +153,7 @@ extension PartitionLog {
 
     private var hasUnsynced: Bool {
         durableOffset < logEndOffset || isTruncationUnsynced || !flushState.waiting.isEmpty
-            || flushState.isTopicIDUnsynced
+            || flushState.isTopicIDUnsynced || local.hasUnclaimedBytes || local.manifest.needsSync
             || flushState.directorySynced < flushState.directoryChanges
             || flushState.parentSynced < flushState.parentChanges
     }
@@ -155,14 +171,17 @@ extension PartitionLog {
         return files
     }
 
-    private func makeFlushRequest(isCheckpoint: Bool, files: [any File], paths: [SyncPath] = [])
+    func makeFlushRequest(isCheckpoint: Bool, files: [any File], paths: [SyncPath] = [])
         -> FlushRequest
     {
-        var paths = paths
+        let manifest = local.manifest.prepareSync(isCheckpoint: isCheckpoint)
+        var paths = paths + manifest.paths
         if flushState.isTopicIDUnsynced {
             paths.append(.file(PathName.join(directory, PartitionMetadataFile.name)))
         }
-        if flushState.directorySynced < flushState.directoryChanges {
+        if flushState.directorySynced < flushState.directoryChanges,
+            !paths.contains(.directory(directory))
+        {
             paths.append(.directory(directory))
         }
         if flushState.parentSynced < flushState.parentChanges {
@@ -172,7 +191,8 @@ extension PartitionLog {
             partition: partition, files: files, paths: paths, endOffset: logEndOffset,
             isCheckpoint: isCheckpoint, hasTopicID: flushState.isTopicIDUnsynced,
             generation: flushState.generation, directoryChanges: flushState.directoryChanges,
-            parentChanges: flushState.parentChanges, epochsChanged: flushState.epochsChanged)
+            parentChanges: flushState.parentChanges, epochsChanged: flushState.epochsChanged,
+            lastSpan: active.spans.last, manifest: manifest)
     }
 
     /// Replaces the leader epoch checkpoint. Unless `isDurable` is set, the caller must sync the returned path.

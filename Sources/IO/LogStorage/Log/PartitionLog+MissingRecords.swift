@@ -4,110 +4,28 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// An offset range whose records a log has lost, because segment files were deleted, emptied or shortened.
-public struct MissingRecords: Hashable, Sendable {
-    /// The missing offsets. The log start offset may lie within them.
-    public let offsets: Range<Offset>
-    /// The first offset of the oldest transaction whose marker may be among the missing records, or else the first
-    /// missing offset. `read_committed` consumers must stop there.
-    public let firstUndecidedOffset: Offset
-    /// The path of the file that an operator creates to accept the loss.
-    public let acceptancePath: String
-}
-
-/// Detection and replacement of missing records (decisions 0220 and 0221).
+/// Detection and replacement of missing records (decision 0221).
 ///
 /// A placeholder segment without files stands for each range of missing offsets. Reads fail there, and the log start
 /// offset stays below the range. A repair replaces the placeholder with a real segment.
 extension PartitionLog {
-    /// The missing records at or above the log start offset, in ascending order.
-    public var missingRecords: [MissingRecords] {
-        segments.filter { $0.isMissing && $0.nextOffset > logStartOffset }.map {
-            MissingRecords(
-                offsets: $0.offsets, firstUndecidedOffset: $0.firstUndecidedOffset,
-                acceptancePath: SegmentMarker(.acceptedLoss, $0.offsets).path(in: directory))
-        }
-    }
-
-    var hasMissingRecords: Bool { segments.contains(where: \.isMissing) }
-
-    /// Returns true if an operator has accepted the loss of the missing records that start at `offset`.
-    public func isLossAccepted(at offset: Offset) -> Bool {
-        missingRecords.contains {
-            $0.offsets.lowerBound == offset && fileSystem.exists($0.acceptancePath)
-        }
-    }
-
-    /// Returns true if `segment` was synced up to `nextOffset` and ends earlier without a valid reason. The result is
-    /// false for the metadata log, which Raft truncates at a gap.
-    func lacksRecords(_ segment: Segment, below nextOffset: Offset) -> Bool {
-        partition != .metadata && segment.recordsEnd < nextOffset
-            && isSegmentSynced(upTo: nextOffset)
-            && gaps.explainedEnd(from: segment.recordsEnd) < nextOffset
-    }
-
-    // MARK: Detection
-
-    /// Determines where the batches of an unverified segment end, if they end before the next segment. Corrupt batches
-    /// are left to the scrubber.
-    func locateRecordsEnd(of segment: Segment, now: Timestamp) throws(LogError) {
-        guard segment.recordsEnd < segment.nextOffset else { return }
-        defer { segment.release() }
-        let end = try segment.findRecordsEnd()
-        segment.recordsEnd = end?.offset ?? segment.nextOffset
-        guard let end, end.position < segment.size,
-            lacksRecords(segment, below: segment.nextOffset)
-        else { return }
-        try removePartialBatch(end.position..<segment.size, of: segment, now: now)
-    }
-
-    /// Removes the remains of the batch in which a segment file was cut off.
-    func removePartialBatch(_ bytes: Range<Int>, of segment: Segment, now: Timestamp)
-        throws(LogError)
-    {
-        guard !bytes.isEmpty else { return }
-        try keepForDiagnosis(bytes, of: segment, at: segment.recordsEnd, now: now)
-        try segment.truncateFile(to: bytes.lowerBound)
-        segment.size = bytes.lowerBound
-        let file = try segment.file()
-        try syncing { () throws(FileError) in try file.sync() }
-    }
-
-    /// Inserts the placeholders after the segments have been opened.
-    func insertPlaceholders(logStart: Offset, now: Timestamp) throws(LogError) {
-        let opened = segments
-        if partition != .metadata, let first = syncedSegments?.lowerBound,
-            max(first, logStart) < opened[0].baseOffset
-        {
-            let start = gaps.explainedEnd(from: first)
-            if start < opened[0].baseOffset {
-                try insertPlaceholder(start..<opened[0].baseOffset, at: 0, now: now)
-            }
-        }
-        for segment in opened.dropLast() where lacksRecords(segment, below: segment.nextOffset) {
-            try insertPlaceholder(after: segment, now: now)
-        }
-    }
-
-    /// Ends `segment` at its last batch, and inserts a placeholder for its remaining offsets.
+    /// Inserts a placeholder for `offsets`, which start at the end of a segment's batches or before the first segment.
     ///
-    /// - Parameter producers: The producer state at the end of the segment's batches, if the caller has it.
+    /// - Parameter producers: The producer state at the start of `offsets`, if the caller has it.
     func insertPlaceholder(
-        after segment: Segment, producers: ProducerStateTable? = nil, now: Timestamp
+        for offsets: Range<Offset>, producers: ProducerStateTable? = nil, now: Timestamp
     ) throws(LogError) {
-        let (start, end) = (gaps.explainedEnd(from: segment.recordsEnd), segment.nextOffset)
-        guard start < end else { return }
-        guard start > segment.baseOffset else { return try replaceWithPlaceholder(segment, now) }
-        try segment.shorten(to: start, configuration)
-        let index = segmentIndex(for: segment.baseOffset) + 1
-        try insertPlaceholder(start..<end, at: index, producers: producers, now: now)
-    }
-
-    private func replaceWithPlaceholder(_ segment: Segment, _ now: Timestamp) throws(LogError) {
-        try removeFiles(of: segment)
-        let index = segmentIndex(for: segment.baseOffset)
-        segments.remove(at: index)
-        try insertPlaceholder(segment.offsets, at: index, now: now)
+        let index = segmentIndex(for: offsets.lowerBound)
+        let segment = segments[index]
+        if segment.baseOffset < offsets.lowerBound {
+            try segment.shorten(to: offsets.lowerBound, configuration)
+            return try insertPlaceholder(offsets, at: index + 1, producers: producers, now: now)
+        }
+        if segment.baseOffset == offsets.lowerBound {
+            try removeFiles(of: segment)
+            local.segments.remove(at: index)
+        }
+        try insertPlaceholder(offsets, at: index, now: now)
     }
 
     private func insertPlaceholder(
@@ -123,25 +41,12 @@ extension PartitionLog {
         placeholder.nextOffset = offsets.upperBound
         // The placeholder must block reads even if its producer state cannot be read.
         placeholder.producersBeforeLoss = ProducerStateTable(expiration: .zero)
-        segments.insert(placeholder, at: index)
+        local.segments.insert(placeholder, at: index)
         if let producers {
             placeholder.producersBeforeLoss = producers
         } else {
             placeholder.producersBeforeLoss = try producerState(before: placeholder, now: now)
         }
-    }
-
-    /// Detects that the newest segments were deleted. Call this before `syncedSegments` is limited to the opened log.
-    ///
-    /// - Throws: `missingRecords` for a log that is the only copy, even if the deleted segment may have been empty.
-    func detectMissingEnd(logStart: Offset) throws(LogError) {
-        let reached = max(logEndOffset, logStart)
-        guard let end = syncedSegments?.upperBound, active.baseOffset < end, reached <= end else {
-            return
-        }
-        if configuration.isOnlyCopy { throw .missingRecords(reached..<max(end, reached.next)) }
-        // If recovery has truncated the log itself, its set-aside entry reports the records.
-        if reached < end, recoveryReport.truncatedBytes == 0 { missingUpTo = end }
     }
 
     /// Inserts placeholders for the sealed segments whose files were deleted or shortened while the log was open.
@@ -153,20 +58,20 @@ extension PartitionLog {
         var isFound = false
         for segment in segments.dropLast() where segment.isOnDisk {
             let size = try segment.sizeAtPath()
-            guard size ?? -1 < segment.size,
-                size == nil || isSegmentSynced(upTo: segment.nextOffset)
-            else { continue }
+            guard size ?? -1 < segment.size else { continue }
             isFound = true
             try endCleaning()
+            let offsets = segment.offsets
             if size != nil {
                 try reopen(shortened: segment, now: now)
             } else if segment.size > 0 {
-                try replaceWithPlaceholder(segment, now)
+                try insertPlaceholder(for: offsets, now: now)
             } else {
                 try onDisk { () throws(FileError) in
                     try fileSystem.open(segment.path(.log), .create).close()
                 }
             }
+            local.spansChanged(in: offsets)
         }
         return isFound
     }
@@ -175,10 +80,20 @@ extension PartitionLog {
         old.release()
         let segment = Segment(
             at: old.baseOffset, in: directory, on: fileSystem, isOnDisk: true, now: now)
+        defer { segment.release() }
         try segment.openSealed(nextOffset: old.nextOffset, configuration)
-        try locateRecordsEnd(of: segment, now: now)
-        segments[segmentIndex(for: old.baseOffset)] = segment
-        try insertPlaceholder(after: segment, now: now)
+        segment.spans = old.spans
+        // Only the partial batch at the end is removed. The scrubber finds corrupt batches before it.
+        let last =
+            try segment.findRecordsEnd() ?? (
+                min(segment.recordsEnd, old.nextOffset - 1), segment.size
+            )
+        let end = LogPoint(segment: old.baseOffset, position: last.position, offset: last.offset)
+        try segment.truncateFile(to: end.position)
+        (segment.size, segment.recordsEnd) = (end.position, end.offset)
+        segment.spans.truncate(to: end, removedDigest: nil)
+        local.segments[segmentIndex(for: old.baseOffset)] = segment
+        try insertPlaceholder(for: end.offset..<old.nextOffset, now: now)
         try rebuildTransactionIndexes(now: now) { $0 === segment }
     }
 
@@ -196,29 +111,43 @@ extension PartitionLog {
     /// - Parameter limit: The highest offset from which the replay was allowed to start.
     func refetchIfTransactionsAreUnknown(snapshotLimit limit: Offset) throws(LogError) {
         let replayStart = snapshots.last { $0 <= limit } ?? .none
-        guard let skipped = missingRecords.first(where: { $0.offsets.upperBound > replayStart }),
+        guard
+            let skipped = health.missingRanges.first(where: { $0.offsets.upperBound > replayStart }
+            ),
             producers?.sortedEntries.contains(where: {
                 $0.coordinatorEpoch >= 0 || $0.transactionFirstOffset != nil
             }) == true
         else { return }
-        try writeGapMarker(at: skipped.offsets.lowerBound)
-        recoveryReport.hasLostSyncedData = true
+        try markUnreliable(from: skipped.offsets.lowerBound)
     }
 
     // MARK: Replacement
 
-    /// Returns the task that replaces `placeholder` with another replica's batches, or with batches without records.
-    func repairTask(
-        for placeholder: Segment, isCompacted: Bool, acceptsLoss: Bool, now: Timestamp
-    ) throws(LogError) -> MissingRecordsRepairTask {
-        var task = MissingRecordsRepairTask(
-            placeholder, logStart: logStartOffset, isCompacted: isCompacted,
-            epochs: epochs, configuration: configuration)
-        guard acceptsLoss else { return task }
-        let previous = segments.last { $0.baseOffset < placeholder.baseOffset && $0.size > 0 }
-        try task.acceptLoss(
-            stillOpen: try readSnapshot(placeholder.nextOffset, now)?.open ?? [],
-            timestamp: max(previous?.maxTimestamp ?? .none, Timestamp(0)))
-        return task
+    /// Returns the task that replaces `placeholder` with another replica's batches.
+    func repairTask(for placeholder: Segment, isCompacted: Bool) -> MissingRecordsRepairTask {
+        MissingRecordsRepairTask(
+            placeholder, logStart: logStartOffset, isCompacted: isCompacted, epochs: epochs,
+            configuration: configuration)
+    }
+
+    /// Replaces all missing records with batches without records, and aborts the transactions whose markers are
+    /// missing. This cannot be undone. Blocks on disk I/O.
+    public func acceptMissingRecords(now: Timestamp) throws(LogError) {
+        try checkOpen()
+        while let missing = health.missingRanges.first {
+            let placeholder = segments[segmentIndex(for: missing.offsets.lowerBound)]
+            let previous = segments.last { $0.baseOffset < placeholder.baseOffset && $0.size > 0 }
+            var task = repairTask(for: placeholder, isCompacted: false)
+            try task.acceptLoss(
+                stillOpen: try readSnapshot(placeholder.nextOffset, now)?.open ?? [],
+                timestamp: max(previous?.maxTimestamp ?? .none, Timestamp(0)))
+            let job = try beginJob(task)
+            defer { cleaning = nil }
+            guard case .ready(let group, _) = try job.step() else {
+                preconditionFailure("the substitute batches are written in one step")
+            }
+            let removal = try replaceSegments(group, of: job, now: now)
+            try onDisk { () throws(FileError) in try removal?.perform(on: fileSystem) }
+        }
     }
 }

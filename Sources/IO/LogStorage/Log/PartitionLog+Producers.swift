@@ -41,7 +41,7 @@ extension PartitionLog {
     /// Returns the aborted transactions that a `read_committed` fetch of `from..<end` must include.
     ///
     /// - Throws: `missingRecords` if the marker of a transaction in that range may be missing, or while the log
-    ///   `lacksProducerState`.
+    ///   `lacksProducerState`. `corruptBatch` if the marker may be corrupt.
     public func abortedTransactions(
         from: Offset, to end: Offset
     ) throws(LogError) -> [AbortedTransaction] {
@@ -51,6 +51,11 @@ extension PartitionLog {
         for segment in segments[segmentIndex(for: from)...] {
             if segment.isMissing, segment.firstUndecidedOffset < end {
                 throw .missingRecords(segment.offsets)
+            }
+            if let damage = segment.damage.first(where: {
+                $0.end.offset > from && $0.firstUndecidedOffset < end
+            }) {
+                throw Segment.misplacedBatch(at: damage.start.offset)
             }
             if try segment.transactionIndex.collect(from: from, to: end, into: &found) { break }
         }
@@ -86,13 +91,17 @@ extension PartitionLog {
         return markers
     }
 
-    /// Applies an appended batch to the producer state. An abort marker also adds a transaction index entry.
+    /// Applies an appended batch to the producer state. An abort marker also adds a transaction index entry, which this
+    /// method returns.
+    @discardableResult
     func updateProducerState(
         of batch: RecordBatchHeader, _ marker: EndTransactionMarker?, in segment: Segment
-    ) throws(LogError) {
-        guard let completed = producers?.apply(batch, marker: marker) else { return }
-        guard let aborted = completed.abortedTransaction else { return }
+    ) throws(LogError) -> AbortedTransaction? {
+        guard let aborted = producers?.apply(batch, marker: marker)?.abortedTransaction else {
+            return nil
+        }
         try segment.transactionIndex.append(aborted)
+        return aborted
     }
 
     // MARK: Snapshots
@@ -107,7 +116,10 @@ extension PartitionLog {
         precondition(
             producers.mapEndOffset == end, "the producer state must be at the log end offset")
         flushState.bytesSinceSnapshot = 0
-        guard snapshots.last ?? .none < end, !lacksProducerState else { return }
+        // The state lacks the corrupt batches until they are repaired.
+        guard snapshots.last ?? .none < end, !lacksProducerState,
+            !health.damagedRanges.contains(where: { $0.cause == .corrupt })
+        else { return }
         let file = AtomicFile(fileSystem: fileSystem, path: snapshotPath(end))
         let written = try onDisk { () throws(FileError) in
             try file.replace(with: producers.snapshot(), isDurable: false)
@@ -131,7 +143,7 @@ extension PartitionLog {
         guard configuration.tracksProducers else { return }
         // The snapshots between synced segments stay valid. They are needed if one of these segments is lost later.
         let kept = snapshots.filter {
-            $0 > limit && isSegmentSynced(upTo: $0)
+            $0 > limit && $0 <= local.syncedSpan.end.segment
                 && segments[segmentIndex(for: $0)].baseOffset == $0
         }
         snapshots.removeAll(where: kept.contains)
@@ -224,10 +236,8 @@ extension PartitionLog {
         _ body: (RecordBatchHeader, EndTransactionMarker?) throws(LogError) -> Void
     ) throws(LogError) {
         var pending: (header: RecordBatchHeader, marker: EndTransactionMarker?)?
-        var scanner = BatchScanner(
-            try segment.file(), from: try segment.position(of: start), to: segment.size,
-            window: LogLimits.replayWindow)
-        while let header = try scanner.header() {
+        try segment.forEachHeader(in: try segment.position(of: start)..<segment.size) {
+            header, scanner throws(LogError) in
             var marker: EndTransactionMarker?
             if header.isControl, header.hasProducerID {
                 let batch = try scanner.batch(header)
@@ -241,7 +251,6 @@ extension PartitionLog {
                 try body(pending.header, pending.marker)
             }
             pending = (header, marker)
-            scanner.skip(header)
         }
         if let pending, pending.header.nextOffset <= end {
             try body(pending.header, pending.marker)

@@ -12,7 +12,7 @@ extension PartitionLog {
     ///   - maxBytes: a limit that only the first batch may exceed, and only with `minOneBatch`
     ///     (KIP-74).
     /// - Returns: batches from a single segment. The slice is empty if `offset >= bound` or no batch fits `maxBytes`.
-    /// - Throws: `offsetOutOfRange` outside `logStartOffset ... logEndOffset`, or `missingRecords`.
+    /// - Throws: `offsetOutOfRange` outside `logStartOffset ... logEndOffset`, `missingRecords` or `corruptBatch`.
     ///
     /// A sequential read needs no index lookup. Other reads may block on disk I/O if the index is not cached.
     public func read(
@@ -27,7 +27,12 @@ extension PartitionLog {
         while index < segments.count, segments[index].baseOffset < bound {
             let segment = segments[index]
             guard !segment.isMissing else { throw .missingRecords(segment.offsets) }
-            let start = try segment.position(of: offset)
+            var bound = bound
+            if let damage = segment.damage.first(where: { $0.end.offset > offset }) {
+                guard offset < damage.start.offset else { throw Segment.misplacedBatch(at: offset) }
+                bound = min(bound, damage.start.offset)
+            }
+            let start = try segment.verifiedPosition(of: offset, below: bound)
             if start < segment.size {
                 return try slice(
                     segment, from: offset, at: start, upTo: bound, maxBytes, minOneBatch)
@@ -48,6 +53,7 @@ extension PartitionLog {
             ? (start, offset)
             : try segment.readEndPosition(
                 from: start, to: end, limit: maxBytes, minOneBatch: minOneBatch)
+        try segment.verifyDigests(in: start..<cut.position)
         if cut.position == end, bound < segment.nextOffset {
             segment.hints.record(bound...bound, at: end)
         }
@@ -56,6 +62,13 @@ extension PartitionLog {
                 offset: offset, segmentBaseOffset: segment.baseOffset, position: start),
             end: cut.next ?? min(bound, segment.nextOffset), count: cut.position - start,
             file: cut.position > start ? try segment.file() : nil)
+    }
+
+    /// Returns the check for the bytes of `slice`, which must be the result of a read in this loop iteration.
+    public func readCheck(for slice: LogSlice) -> ReadCheck {
+        ReadCheck(
+            slice, in: segments[segmentIndex(for: slice.start.segmentBaseOffset)].spans,
+            epochs: epochs)
     }
 
     private func empty(at offset: Offset, _ segment: Segment) -> LogSlice {

@@ -56,7 +56,7 @@ extension PartitionLog {
         guard lacksProducerState, state.offset >= segments[0].baseOffset,
             state.offset <= logEndOffset
         else { return }
-        if let missing = missingRecords.first { throw .missingRecords(missing.offsets) }
+        if let damaged = health.damagedRanges.first { throw .missingRecords(damaged.offsets) }
         for offset in snapshots { try removeIfPresent(snapshotPath(offset)) }
         snapshots = []
         var table = state.producers
@@ -71,6 +71,7 @@ extension PartitionLog {
             }
             if !aborted.isEmpty || fileSystem.exists(segment.path(.transactionIndex)) {
                 try segment.transactionIndex.replace(with: aborted)
+                segment.spans.setAborted(aborted)
             }
         }
         // This snapshot is written last, so that an interrupted rebuild is repeated at the next startup.
@@ -78,6 +79,6 @@ extension PartitionLog {
         snapshots.insert(state.offset, at: 0)
         try loadProducers(upTo: logEndOffset, now: now)
         isStartSnapshotLost = false
-        refreshMarkers()
+        local.spansChanged()
     }
 }

@@ -71,8 +71,10 @@ extension PartitionLog {
         if base > logEndOffset {
             // Even an empty segment needs its file, whose name records where the gap starts.
             try createSegmentFile(closed)
-            try recordGaps(betweenSegments: [logEndOffset..<base])
+            // Recovery accepts the gap once the manifest permits it, so the earlier batches must be durable first.
+            try complete(prepareFlush())
         }
+        try storeManifestBeforeRoll(to: base)
         // Sync the directory, so that a crash cannot keep the new segment but lose the previous one.
         if flushState.directorySynced < flushState.directoryChanges { try syncDirectory() }
         // Sync a pending truncation too. Otherwise truncated batches could reappear before the new segment.
@@ -83,6 +85,6 @@ extension PartitionLog {
         if closed.size > 0 { try takeProducerSnapshot(at: closed.nextOffset) }
         flushState.addUnsynced(files, upTo: closed.nextOffset)
         closed.nextOffset = base
-        segments.append(next)
+        local.segments.append(next)
     }
 }

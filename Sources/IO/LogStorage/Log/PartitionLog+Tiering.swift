@@ -58,7 +58,8 @@ public struct SegmentUploadSource: Sendable {
 /// All other operations of the log see only the local segments. The log keeps the leader epochs from `earliestOffset`
 /// on, because the epochs identify the remote segments that belong to this log.
 extension PartitionLog {
-    static let tieredMarker = ".martlet_tiered"
+    /// True if the manifest records that the log's first records may be in tiered storage.
+    public var isTiered: Bool { local.manifest.head.isTiered }
 
     /// The sealed segments that have records at or above the log start offset, in ascending order.
     public var sealedSegments: [SealedSegment] {
@@ -85,8 +86,8 @@ extension PartitionLog {
     {
         try checkOpen()
         let end = sealed.offsets.upperBound
-        if let missing = missingRecords.first, missing.offsets.lowerBound < end {
-            throw .missingRecords(missing.offsets)
+        if let damaged = health.damagedRanges.first, damaged.firstUndecidedOffset < end {
+            throw .missingRecords(damaged.offsets)
         }
         guard !lacksProducerState else { throw .missingRecords(earliestOffset..<logStartOffset) }
         let index = segmentIndex(for: sealed.offsets.lowerBound)
@@ -115,7 +116,7 @@ extension PartitionLog {
         let count = segments.dropLast().prefix(expired).prefix { $0.nextOffset <= uploadedEnd }
             .count
         guard count > 0 else { return nil }
-        try writeTieredMarker()
+        try markTiered()
         try saveEpochsBeforeDeletion()
         try saveProducersBeforeDeletion(below: segments[count], now: now)
         if segments[count].baseOffset > logStartOffset {
@@ -138,41 +139,26 @@ extension PartitionLog {
         }
     }
 
-    /// Writes the marker file which records that the log may begin before its first local segment. Blocks briefly on
-    /// disk I/O, once per log.
-    public func writeTieredMarker() throws(LogError) {
-        guard !hasTieredMarker else { return }
+    /// Records durably that the log may begin before its first local segment. Blocks briefly on disk I/O, once per log.
+    public func markTiered() throws(LogError) {
+        guard !isTiered else { return }
         try ensureFilesExist()
-        // Once the marker exists, recovery trusts the checkpointed start offset, and no longer raises it to the base
-        // offset of the first segment. The current start offset must therefore be durable before the marker is written.
-        try persistLogStart(after: earliestOffset)
-        try onDisk { () throws(FileError) in
-            try fileSystem.createMarkerFile(Self.tieredMarker, in: directory)
+        // Recovery no longer raises the start offset of a tiered log to the base offset of the first segment.
+        local.manifest.edit { ($0.isTiered, $0.startOffset) = (true, earliestOffset) }
+        do throws(LogError) {
+            try local.storeManifest(by: .now)
+        } catch {
+            local.manifest.edit { $0.isTiered = false }
+            throw error
         }
-        hasTieredMarker = true
     }
 
     /// Advances the log start offset to the local segments, because the topic no longer uses tiered storage.
     public func forgetRemoteSegments() throws(LogError) {
-        guard hasTieredMarker || remoteStartOffset != nil else { return }
+        guard isTiered || remoteStartOffset != nil else { return }
         try advanceLogStart(to: logStartOffset)
-        try removeIfPresent(PathName.join(directory, Self.tieredMarker))
-        hasTieredMarker = false
-        flushState.directoryChanges += 1
-    }
-
-    /// Sets `remoteStartOffset` while the log is opened.
-    func restoreRemoteStart(_ history: LogCheckpointState) throws(LogError) {
-        let isTiered = hasTieredMarker || configuration.adoptsRemoteSegments
-        guard isTiered, history.logStartOffset < logStartOffset else { return }
-        remoteStartOffset = history.logStartOffset
-        do throws(LogError) {
-            try writeTieredMarker()
-        } catch {
-            // A log must be able to open on a full disk. The marker can be written later, because local retention
-            // writes the marker before it deletes a segment.
-            guard error.isNoSpace else { throw error }
-        }
+        local.manifest.edit { ($0.isTiered, $0.startOffset) = (false, earliestOffset) }
+        if isOnDisk { try local.storeManifestIfPossible(by: .nextFlush) }
     }
 
     /// Adds the leader epochs of remote segments, after the leader epoch checkpoint was lost.
@@ -196,9 +182,9 @@ extension PartitionLog {
     ) throws(LogError) {
         try checkOpen()
         precondition(state.offset > logEndOffset, "the log must skip forward")
-        // Write the marker and the producer snapshot before truncating, so that a crash cannot leave a log without its
+        // Mark the log and write the producer snapshot before truncating, so that a crash cannot leave a log without its
         // start offset or its producer state.
-        try writeTieredMarker()
+        try markTiered()
         try writeSnapshot(of: state.producers, at: state.offset)
         try truncateFully(
             andStartAt: state.offset, now: now, movingSegmentsTo: destination,
@@ -213,10 +199,11 @@ extension PartitionLog {
     /// this method while the copy is empty, and again when the copy is complete. Blocks briefly on disk I/O.
     public func inheritRemoteSegments(of source: PartitionLog) throws(LogError) {
         guard let start = source.remoteStartOffset, start < logStartOffset else { return }
-        try removeLogStartMarker(above: start)
+
         remoteStartOffset = start
-        try writeTieredMarker()
-        try persistLogStart(after: start)
+        try markTiered()
+        local.manifest.edit { $0.startOffset = start }
+        try local.storeManifest(by: .nextFlush)
         epochs = source.epochs
         epochs.truncateEnd(at: logEndOffset)
         flushState.epochsChanged += 1

@@ -4,43 +4,71 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// Rebuilding the transaction indexes that are missing, incomplete or corrupt (decision 0220). Without its index entry,
+/// Rebuilding the transaction indexes that are missing, incomplete or corrupt (decision 0300). Without its index entry,
 /// an aborted transaction would be visible to `read_committed` consumers.
 extension PartitionLog {
-    /// Returns the base offsets of the segments whose transaction index has fewer entries than its marker records.
-    /// Call this before recovery changes the indexes.
-    func incompleteTransactionIndexes() throws(LogError) -> Set<Offset> {
-        var incomplete: Set<Offset> = []
-        for marker in markers.sorted() where marker.kind == .abortedTransactions {
-            let name = SegmentFileName(marker.first, .transactionIndex).description
-            var store = IndexStore(
-                fileSystem: fileSystem, path: PathName.join(directory, name),
-                entrySize: AbortedTransaction.size)
-            do throws(LogError) {
-                if try store.load() < marker.second { incomplete.insert(marker.first) }
-            } catch {
-                guard Segment.isIndexError(error) else { throw error }
-                incomplete.insert(marker.first)
-            }
-        }
-        return incomplete
-    }
-
     /// Rebuilds the transaction indexes that are corrupt, and the indexes for which `isIncomplete` is true. Each index
     /// is replaced atomically and durably, so an interrupted rebuild is repeated at the next startup.
-    func rebuildTransactionIndexes(now: Timestamp, isIncomplete: (Segment) -> Bool) throws(LogError)
+    ///
+    /// A corrupt batch could hide an abort marker, so the rest of its segment becomes a damaged range.
+    func rebuildTransactionIndexes(now: Timestamp, isIncomplete: (Segment) throws(LogError) -> Bool)
+        throws(LogError)
     {
         var earlier: ProducerStateTable?
         for segment in segments where segment.isOnDisk {
-            guard try !segment.loadTransactionIndex() || isIncomplete(segment) else { continue }
+            let isValid = try segment.loadTransactionIndex()
+            if isValid, try !isIncomplete(segment) { continue }
+            let start = LogPoint(startOf: segment.baseOffset)
+            if segment.damage.isEmpty,
+                let invalid = try segment.firstInvalidPoint(from: start, upTo: segment.size),
+                invalid.offset < segment.recordsEnd
+            {
+                segment.damage = [SegmentDamage(from: invalid, to: segment.end)]
+            }
             var table = try producerState(before: segment, from: earlier, now: now)
             let aborted = try replay(segment, into: &table)
             earlier = table
-            let hasFile = fileSystem.exists(segment.path(.transactionIndex))
-            guard hasFile || !aborted.isEmpty else { continue }
+            // A damaged segment keeps its digests, so that the next startup finds the damage again.
+            if segment.damage.isEmpty { segment.spans.setAborted(aborted) }
+            if isValid, try segment.transactionIndex.transactions() == aborted { continue }
             try segment.transactionIndex.replace(with: aborted)
             recoveryReport.repairedFiles.append(segment.path(.transactionIndex))
         }
+    }
+
+    /// Returns the producer state at the start of a damaged range.
+    func producerState(before damage: SegmentDamage, now: Timestamp) throws(LogError)
+        -> ProducerStateTable
+    {
+        let segment = segments[segmentIndex(for: damage.start.segment)]
+        var table = try producerState(before: segment, now: now)
+        try forEachBatch(of: segment, from: table.mapEndOffset, upTo: segment.nextOffset) {
+            batch, marker in
+            if batch.baseOffset < damage.start.offset { _ = table.apply(batch, marker: marker) }
+        }
+        return table
+    }
+
+    /// Finds the transactions whose markers may be in the corrupt ranges.
+    func findUndecidedOffsets(now: Timestamp) throws(LogError) {
+        for segment in segments {
+            for (index, damage) in segment.damage.enumerated() {
+                let oldest = try producerState(before: damage, now: now).open.first
+                segment.damage[index].firstUndecidedOffset =
+                    oldest?.firstOffset ?? damage.start.offset
+            }
+        }
+    }
+
+    /// Rebuilds the state that recovery has derived without the corrupt batches of a segment. Blocks on disk I/O.
+    func restoreProducers(afterRepairing repaired: Segment, now: Timestamp) throws(LogError) {
+        guard configuration.tracksProducers else { return }
+        try rebuildTransactionIndexes(now: now) {
+            $0 === repaired || $0.baseOffset > repaired.baseOffset && $0.nextOffset > recoveryPoint
+        }
+        try loadProducers(upTo: logEndOffset, now: now)
+        try findUndecidedOffsets(now: now)
+        local.spansChanged()
     }
 
     /// Returns the producer state at the start of `segment`, without changing the log's own producer state.

@@ -9,15 +9,13 @@ internal import Records
 /// after the truncation. The owner must therefore write the checkpoint before the next append
 /// (`isRecoveryPointLowered`). Partitions that are truncated together share one write.
 ///
-/// Until that write, a marker file in the log's directory explains why the log ends below its recovery point. Without
-/// the marker, startup would conclude that the broker has lost synced data.
+/// The manifest withdraws its claims before any file changes. It also records that the checkpointed recovery point is
+/// stale, because startup would otherwise conclude that the broker has lost synced data.
 extension PartitionLog {
-    static let truncationMarker = ".martlet_cut"
-
     /// Removes all records at and above `offset`. If `offset` is inside a batch, the whole batch is removed. If it
     /// is among missing records or follows an offset gap, the log ends with the preceding batch.
     ///
-    /// Returns true if any records were removed. Blocks briefly on disk I/O if segments are deleted.
+    /// Returns true if any records were removed. Blocks briefly on disk I/O.
     ///
     /// - Parameter destination: the directory of a completed `SetAsideCopyTask` for `tail(from: offset)`. Whole
     ///   segments are moved there instead of being deleted.
@@ -38,15 +36,16 @@ extension PartitionLog {
         }
         try endCleaning()
         let last = segmentIndex(for: offset)
-        try writeTruncationMarker(
-            from: segments[last].isMissing ? segments[last].baseOffset : offset)
-        try limitSyncedSegments(below: segments[last].baseOffset)
+        let point = try segments[last].truncationPoint(for: offset)
+        var spans = try segments[last].spans(upTo: point)
+        spans.setAborted(try segments[last].transactionIndex.transactions())
+        try withdrawClaims(after: spans.last, lowersStart: true)
         // Delete the newest segment first, so that a crash midway leaves no offset gap.
         let removed = segments.count - 1 > last
         while segments.count - 1 > last {
             try moveLogFile(of: active, to: destination)
             try removeFiles(of: active)
-            segments.removeLast()
+            local.segments.removeLast()
         }
         if active.isMissing {
             (active.producersBeforeLoss, active.nextOffset) = (nil, active.baseOffset)
@@ -54,12 +53,12 @@ extension PartitionLog {
         }
         if removed { try syncDestination(destination) }
         if removed { try syncDirectory() }
-        try active.truncate(to: min(offset, logEndOffset))
-        try removeLogStartMarker(above: logEndOffset)
+        try active.truncate(to: point)
+        active.spans = spans
         updateStateAfterTruncation(to: logEndOffset)
         if let file = active.openLogFile { flushState.addUnsynced([file], upTo: logEndOffset) }
         try truncateProducers(to: logEndOffset, now: now)
-        try forgetGaps(above: logEndOffset)
+
         return true
     }
 
@@ -77,27 +76,27 @@ extension PartitionLog {
         precondition(offset >= .zero, "the offset must not be negative")
         try endCleaning()
         try completePendingRenames()
-        try writeTruncationMarker(from: min(offset, logStartOffset))
-        try removeLogStartMarker(above: remoteStart ?? offset)
-        try limitSyncedSegments(below: .zero)
-        let segment = Segment(
-            at: offset, in: directory, on: fileSystem, isOnDisk: false, now: now)
-        // The empty segment's file name preserves the start offset across a restart. It is therefore created before the
-        // old segments are removed, unless one of them has the same name.
-        let hasSameBaseOffset = segments.contains { $0.isOnDisk && $0.baseOffset == offset }
         let wasOnDisk = isOnDisk
-        let isWanted = wasOnDisk || offset > .zero
-        if isWanted, !hasSameBaseOffset { try createSegmentFile(segment) }
-        for old in segments.reversed() where old.isOnDisk {
-            try moveLogFile(of: old, to: destination)
-            try removeFiles(of: old)
+        // The old segments are removed before the manifest names the new start, so that a crash leaves a prefix of the
+        // old log or the new log.
+        if segments.contains(where: \.isOnDisk) {
+            try withdrawClaims(after: LogSpan(emptyAt: segments[0].baseOffset), lowersStart: false)
+            for old in segments.reversed() where old.isOnDisk {
+                try moveLogFile(of: old, to: destination)
+                try removeFiles(of: old)
+            }
+            try syncDestination(destination)
+            try syncDirectory()
         }
-        try syncDestination(destination)
-        if hasSameBaseOffset { try createSegmentFile(segment) }
-        segments = [segment]
-        let previousStart = earliestOffset
+        local.restart(at: offset, now: now)
+        let isLowered =
+            min(offset, remoteStart ?? offset) < max(maxCheckpointedRecoveryPoint, earliestOffset)
         (logStartOffset, remoteStartOffset) = (offset, remoteStart)
-        if hasTieredMarker { try persistLogStart(after: previousStart) }
+        local.manifest.edit { head in
+            (head.startOffset, head.gapEnd, head.unlistedEnd) = (earliestOffset, .zero, .zero)
+            if isLowered { head.isRecoveryPointStale = true }
+        }
+        flushState.logStartChanges = []
         cleanedUpTo = .zero
         durableOffset = isDirectoryDurable ? offset : .zero
         recoveryPoint = durableOffset
@@ -107,29 +106,28 @@ extension PartitionLog {
         flushState.epochsChanged += 1
         try removeSnapshots()
         producers?.truncateFully(at: offset)
-        try forgetGaps(above: .zero)
+        if wasOnDisk { try local.storeWithdrawal(by: .now) }
+        // The name of the empty segment preserves the start offset for Apache Kafka.
+        if wasOnDisk || offset > .zero { try createFiles() }
+        if !isDirectoryDurable { (durableOffset, recoveryPoint) = (.zero, .zero) }
         guard isOnDisk, isDirectoryDurable else { return }
         _ = try writeEpochs(isDurable: true)
         try syncDirectory()
     }
 
-    private func writeTruncationMarker(from offset: Offset) throws(LogError) {
-        guard isOnDisk, offset < maxCheckpointedRecoveryPoint else { return }
-        hasTruncationMarker = true
-        do throws(FileError) {
-            try fileSystem.createMarkerFile(Self.truncationMarker, in: directory)
-        } catch {
-            // Truncation must work on a full disk. At worst, the missing marker causes a false report of data loss.
-            guard error.kind == .noSpace else { throw .file(error) }
+    /// Durably withdraws the claims on everything after `span`. Blocks on disk I/O.
+    private func withdrawClaims(after span: LogSpan, lowersStart: Bool) throws(LogError) {
+        guard isOnDisk else { return }
+        let end = span.end.offset
+        local.manifest.edit { head in
+            if end < max(maxCheckpointedRecoveryPoint, logStartOffset) {
+                head.isRecoveryPointStale = true
+            }
+            if lowersStart { head.startOffset = min(head.startOffset, end) }
         }
-    }
-
-    /// Removes the truncation marker, if there is one, once the lowered recovery point has been checkpointed.
-    public func removeTruncationMarker() throws(LogError) {
-        guard hasTruncationMarker, isOnDisk, !isRecoveryPointLowered else { return }
-        try removeIfPresent(PathName.join(directory, Self.truncationMarker))
-        hasTruncationMarker = false
-        flushState.directoryChanges += 1
+        // A flush that is in flight must not claim the removed batches again.
+        flushState.generation += 1
+        try local.withdraw(after: span, oldEnd: logEndOffset)
     }
 
     private func updateStateAfterTruncation(to end: Offset) {
@@ -163,29 +161,5 @@ extension PartitionLog {
         } catch {
             guard error.kind == .notFound else { throw .file(error) }
         }
-    }
-}
-
-extension Segment {
-    /// Removes the batch that contains `offset` and all later batches. The segment accepts appends again.
-    func truncate(to offset: Offset) throws(LogError) {
-        guard isOnDisk else { return }
-        let position = try position(of: offset)
-        let end = try header(at: position).map { min(offset, $0.baseOffset) } ?? offset
-        recents.removeAll()
-        hints.removeAll()
-        try offsetIndex.truncate(to: end)
-        try timeIndex.truncate(to: end)
-        try transactionIndex.truncate(to: end)
-        try truncateFile(to: position)
-        size = position
-        nextOffset = end
-        bytesSinceIndexEntry = 0
-        if position == 0 { firstTimestamp = nil }
-        try recoverTailState()
-        nextOffset = end
-        // No file records a log end offset within an offset gap, so a restart would report the gap as lost records.
-        if recordsEnd < end, let last = try findRecordsEnd() { nextOffset = last.offset }
-        recents.record(nextOffset, at: position)
     }
 }

@@ -24,20 +24,18 @@ internal import Records
 public final class PartitionLog {
     public let partition: TopicPartition
     /// The partition's directory.
-    public private(set) var directory: String
+    public var directory: String { local.directory }
     public internal(set) var topicID: TopicID?
     /// The topic's configuration. Changes take effect with the next append.
     public var configuration: LogConfiguration {
         didSet { producers?.expiration = configuration.producerExpiration }
     }
 
-    let fileSystem: any FileSystem
-
-    /// The segments in ascending order of base offset. Never empty; the last one is the active segment.
-    var segments: [Segment]
+    /// The segments and the manifest.
+    let local: LocalLog
     var epochs = LeaderEpochCache()
-    /// The leader epochs that the checkpoint file had when the log was opened.
-    var checkpointedEpochs = LeaderEpochCache()
+    /// The leader epochs that recovery has found in batch headers, but neither in the manifest nor in the checkpoint.
+    var unconfirmedEpochs: [LeaderEpochCache.Entry] = []
     /// The producer and transaction state, or nil for a log that does not track it (the metadata log).
     public internal(set) var producers: ProducerStateTable?
     /// The offsets of the producer state snapshots on disk, in ascending order.
@@ -47,57 +45,28 @@ public final class PartitionLog {
 
     /// The first offset that the local segments retain (Kafka's `localLogStartOffset`). Lower offsets have been
     /// deleted, or exist only in tiered storage.
-    public internal(set) var logStartOffset: Offset
+    public internal(set) var logStartOffset = Offset.zero
     /// The first retained offset if it is below `logStartOffset`, and nil if the log has all its records locally.
     public internal(set) var remoteStartOffset: Offset?
-    /// True if the log has the marker file which records that its first records may be in tiered storage.
-    public internal(set) var hasTieredMarker = false
     /// The offset below which all batches have been synced to disk.
-    public internal(set) var durableOffset: Offset
+    public internal(set) var durableOffset = Offset.zero
     /// The value for the recovery point checkpoint. All batches below it, and their leader epochs and producer state,
     /// have been synced to disk. Never above `durableOffset`.
-    public internal(set) var recoveryPoint: Offset
+    public internal(set) var recoveryPoint = Offset.zero
 
     /// A summary of what was found and repaired while the log was opened.
     public internal(set) var recoveryReport = LogRecoveryReport()
-    /// True if the leader epoch checkpoint is missing or corrupt, so that opening the log must rebuild the epochs.
-    var mustRebuildEpochs = false
-
-    /// Called while the log is being opened, with the number of segments that remain to be opened or recovered.
-    var openingProgress: ((Int) -> Void)?
-    /// The policy for corrupt data during recovery, or nil if recovery discards that data.
-    var salvagePolicy: SalvagePolicy?
-    /// The first offset at which recovery replaced corrupt records with an empty batch or could not confirm a batch, or
-    /// nil if there is none. Another replica may have the records, so a follower must truncate here before it fetches.
-    public internal(set) var gapOffset: Offset?
-
     /// The highest recovery point that the checkpoint file may contain, as reported by the log's owner.
-    public internal(set) var maxCheckpointedRecoveryPoint: Offset
+    public internal(set) var maxCheckpointedRecoveryPoint = Offset.zero
     /// The lowest recovery point that the checkpoint file may contain. Log recovery never verifies the segments below
     /// it.
-    public internal(set) var minCheckpointedRecoveryPoint: Offset
-    /// True if the log's directory may contain the marker file that records an intentional truncation.
-    var hasTruncationMarker = false
-    /// The evidence that decides which offset gaps are valid.
-    var gaps = OffsetGaps()
-    /// The offset in the name of the log start marker, or nil if the log has no such file. See `persistLogStart`.
-    var markedLogStart: Offset?
-
-    /// The offsets of the sealed segments that are known to have been synced, or nil if the log has no such marker.
-    var syncedSegments: Range<Offset>?
-    /// The offset up to which the segments had been synced, if the log ended below that offset when it was opened.
-    public internal(set) var missingUpTo: Offset?
-    /// The segment markers for transaction indexes and accepted losses.
-    var markers: Set<SegmentMarker> = []
-    /// True if the last update of the segment markers failed.
-    var areMarkersStale = false
-
+    public internal(set) var minCheckpointedRecoveryPoint = Offset.zero
     /// The offset below which the log has been compacted. It is the value for the cleaner checkpoint.
     public internal(set) var cleanedUpTo = Offset.zero
     /// The running compaction or repair.
     var cleaning: SegmentRewriteJob?
 
-    var state: State
+    var state = State.absent
     var flushState = FlushState()
     /// Deleted segments whose files may not have been renamed yet.
     var removals: [SegmentRemoval] = []
@@ -111,34 +80,27 @@ public final class PartitionLog {
         case closed
     }
 
+    /// Creates an empty log without any I/O.
     init(
-        _ partition: TopicPartition, topicID: TopicID?, directory: String,
-        configuration: LogConfiguration, on fileSystem: any FileSystem, startingAt start: Offset,
-        state: State, now: Timestamp
+        _ partition: TopicPartition, topicID: TopicID?, local: LocalLog,
+        configuration: LogConfiguration
     ) {
         self.partition = partition
         self.topicID = topicID
-        self.directory = directory
+        self.local = local
         self.configuration = configuration
-        self.fileSystem = fileSystem
-        self.state = state
-        logStartOffset = start
-        durableOffset = start
-        recoveryPoint = start
-        maxCheckpointedRecoveryPoint = start
-        minCheckpointedRecoveryPoint = start
-        segments = [
-            Segment(at: start, in: directory, on: fileSystem, isOnDisk: false, now: now)
-        ]
         if configuration.tracksProducers {
-            producers = ProducerStateTable(expiration: configuration.producerExpiration, at: start)
+            producers = ProducerStateTable(expiration: configuration.producerExpiration, at: .zero)
         }
     }
 
     // MARK: Queries
 
+    var fileSystem: any FileSystem { local.fileSystem }
+    var segments: [Segment] { local.segments }
+
     /// The active segment, which receives all appends.
-    var active: Segment { segments[segments.count - 1] }
+    var active: Segment { local.active }
 
     /// The first retained offset, including tiered storage. Clients and other replicas see it as the log start offset.
     public var earliestOffset: Offset { remoteStartOffset ?? logStartOffset }
@@ -199,6 +161,7 @@ public final class PartitionLog {
     public func recoveryPointWritten(_ offset: Offset) {
         maxCheckpointedRecoveryPoint = offset
         minCheckpointedRecoveryPoint = offset
+        if !isRecoveryPointLowered { local.manifest.edit { $0.isRecoveryPointStale = false } }
     }
 
     /// Returns the recovery point for a checkpoint write. Until the write completes, the log assumes that the file may
@@ -230,14 +193,10 @@ public final class PartitionLog {
     }
 
     /// Returns the index of the last segment whose base offset is at or below `offset`, or 0 if there is none.
-    func segmentIndex(for offset: Offset) -> Int {
-        if offset >= active.baseOffset { return segments.count - 1 }
-        return max(0, segments.firstIndexAfter { $0.baseOffset > offset } - 1)
-    }
+    func segmentIndex(for offset: Offset) -> Int { local.segmentIndex(for: offset) }
 
     func checkOpen() throws(LogError) {
         if case .closed = state { throw .closed }
     }
 
-    func moved(to directory: String) { self.directory = directory }
 }

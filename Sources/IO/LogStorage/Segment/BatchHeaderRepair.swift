@@ -6,17 +6,9 @@ internal import Records
 /// The correction of a flipped bit in a batch header, without a copy from another replica.
 ///
 /// The CRC identifies a flipped bit in the fields that it covers, and it confirms a corrected length. The base offset
-/// and the leader epoch are not covered, so the neighbouring batches determine them.
+/// and the leader epoch are not covered, so the caller takes them from the manifest.
 struct BatchHeaderRepair {
     private typealias Field = RecordBatchHeader.FieldOffset
-
-    /// A batch that passed verification.
-    struct VerifiedBatch {
-        let position: Int
-        let header: RecordBatchHeader
-        /// The offset at which the preceding batch ended.
-        let expectedOffset: Offset
-    }
 
     /// The bytes that repair one batch.
     struct Patch {
@@ -56,25 +48,15 @@ struct BatchHeaderRepair {
     let position: Int
     /// The offset that the batch at `position` should have.
     let expectedOffset: Offset
-    /// Up to two batches that precede `position`, in log order.
-    let preceding: [VerifiedBatch]
-    /// The base offset of the next segment, or nil for the last segment.
-    let nextSegmentOffset: Offset?
-    /// True if an offset gap may precede the batch at `position` or its predecessor. `expectedOffset` alone then does
-    /// not determine the batch's base offset.
-    var isNearOffsetGap = false
 
-    /// Returns the patch that repairs the batch at `position` or its predecessor. Returns nil if a single corrupt field
-    /// does not explain the failed verification.
+    /// Returns the patch that repairs the invalid batch at `position`, or nil if no single flipped bit explains it.
     func patch() throws(LogError) -> Patch? {
-        guard let header = try search.headerBytes(at: position) else {
-            return position == search.end ? predecessorOffsetPatch(next: nextSegmentOffset) : nil
-        }
+        guard let header = try search.headerBytes(at: position) else { return nil }
         let length: Int32 = header.integer(at: Field.batchLength)
         if let batch = try batchBytes(length: length) {
             let range = position..<position + batch.count
             let syndrome = Self.syndrome(of: batch)
-            if syndrome == 0 { return try uncoveredFieldPatch(header, range) }
+            if syndrome == 0 { return uncoveredFieldPatch(header, range) }
             if syndrome.nonzeroBitCount == 1 {
                 return Patch(range, at: Field.crc, header.integer(at: Field.crc) ^ syndrome)
             }
@@ -94,8 +76,6 @@ struct BatchHeaderRepair {
         else { return false }
         return batch[byte] != 0
     }
-
-    // MARK: Fields that the CRC verifies
 
     private func batchBytes(length: Int32) throws(LogError) -> SharedBytes? {
         let size = Int(length) + RecordBatchHeader.lengthPrefix
@@ -138,61 +118,11 @@ struct BatchHeaderRepair {
         return nil
     }
 
-    // MARK: Fields that the CRC does not cover
-
-    private func uncoveredFieldPatch(
-        _ header: SharedBytes, _ range: Range<Int>
-    ) throws(LogError) -> Patch? {
+    /// Repairs a header that cannot be decoded although its CRC is valid.
+    private func uncoveredFieldPatch(_ header: SharedBytes, _ range: Range<Int>) -> Patch? {
         guard header[Field.magic] == 2 else { return Patch(range, at: Field.magic, UInt8(2)) }
-        let next = try search.header(at: range.upperBound)
-        let baseOffset = Offset(header.integer(at: Field.baseOffset))
-        let epoch = LeaderEpoch(header.integer(at: Field.partitionLeaderEpoch))
-        guard epoch >= preceding.last?.header.partitionLeaderEpoch ?? .none else {
-            return baseOffset < expectedOffset ? nil : epochPatch(epoch, range, next: next)
-        }
-        if let patch = predecessorOffsetPatch(next: baseOffset) { return patch }
-        guard baseOffset != expectedOffset else { return nil }
-        let lastOffsetDelta: Int32 = header.integer(at: Field.lastOffsetDelta)
-        let nextOffset =
-            next?.baseOffset ?? (range.upperBound == search.end ? nextSegmentOffset : nil)
-        let isConfirmed =
-            nextOffset.map { $0 - expectedOffset == Int64(lastOffsetDelta) + 1 }
-            ?? (!isNearOffsetGap
-                && (baseOffset.rawValue ^ expectedOffset.rawValue).nonzeroBitCount == 1)
-        return isConfirmed ? Patch(range, at: Field.baseOffset, expectedOffset.rawValue) : nil
-    }
-
-    /// Repairs a preceding batch whose base offset is too high. Verification accepted that offset as a gap that
-    /// compaction left, and then failed at the offset `next` that follows the batch.
-    private func predecessorOffsetPatch(next: Offset?) -> Patch? {
-        guard let last = preceding.last, last.header.baseOffset != last.expectedOffset,
-            next == last.expectedOffset + Int64(last.header.lastOffsetDelta) + 1
-        else { return nil }
-        return Patch(last.position..<position, at: Field.baseOffset, last.expectedOffset.rawValue)
-    }
-
-    /// Repairs a decrease of the leader epoch. Either this batch's epoch is too low, or its predecessor's is too high.
-    private func epochPatch(
-        _ epoch: LeaderEpoch, _ range: Range<Int>, next: RecordBatchHeader?
-    ) -> Patch? {
-        func patch(_ range: Range<Int>, _ stored: LeaderEpoch, _ neighbours: [LeaderEpoch?])
-            -> Patch?
-        {
-            neighbours.compactMap { $0?.rawValue }
-                .first { ($0 ^ stored.rawValue).nonzeroBitCount == 1 }
-                .map { Patch(range, at: Field.partitionLeaderEpoch, $0) }
-        }
-        let nextEpoch = next?.partitionLeaderEpoch
-        guard let last = preceding.last else {
-            return patch(range, epoch, [nextEpoch, LeaderEpoch(epoch.rawValue & .max)])
-        }
-        let lastEpoch = last.header.partitionLeaderEpoch
-        let earlierEpoch = preceding.dropLast().last?.header.partitionLeaderEpoch
-        if epoch >= earlierEpoch ?? .zero, nextEpoch ?? epoch < lastEpoch {
-            return patch(last.position..<position, lastEpoch, [earlierEpoch, epoch])
-        }
-        // Several batches with a lower epoch are stale data from a truncation that a power failure undid.
-        guard nextEpoch ?? lastEpoch >= lastEpoch else { return nil }
-        return patch(range, epoch, [lastEpoch, nextEpoch])
+        let difference = header.integer(at: Field.baseOffset) ^ expectedOffset.rawValue
+        return difference.nonzeroBitCount == 1
+            ? Patch(range, at: Field.baseOffset, expectedOffset.rawValue) : nil
     }
 }

@@ -6,8 +6,7 @@ internal import Records
 struct SealedSegmentInfo: Sendable {
     let baseOffset: Offset
     let nextOffset: Offset
-    /// The offset after the last batch.
-    var recordsEnd: Offset
+    var spans: SegmentSpans
     var size = 0
     var maxTimestamp = Timestamp.none
     var offsetOfMaxTimestamp: Offset
@@ -18,15 +17,10 @@ struct SealedSegmentInfo: Sendable {
     var lastTimeEntry: TimeIndex.Entry?
     var aborted: [AbortedTransaction] = []
 
-    /// The marker for the offsets after the last batch, or nil if the batches reach the next segment.
-    var offsetGap: SegmentMarker? {
-        recordsEnd < nextOffset ? SegmentMarker(.offsetGap, recordsEnd..<nextOffset) : nil
-    }
-
     init(at base: Offset, next: Offset) {
         baseOffset = base
         nextOffset = next
-        recordsEnd = base
+        spans = SegmentSpans(in: base)
         offsetOfMaxTimestamp = base
     }
 }

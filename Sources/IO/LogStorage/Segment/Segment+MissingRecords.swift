@@ -50,8 +50,7 @@ extension Segment {
             guard try search.validHeader(at: last.position) != nil else { return nil }
         }
         let repair = BatchHeaderRepair(
-            search: search, position: scanner.position, expectedOffset: reached, preceding: [],
-            nextSegmentOffset: nextOffset)
+            search: search, position: scanner.position, expectedOffset: reached)
         guard try repair.isAtEndOrCutOff(scanner.batchError) else { return nil }
         return (reached, scanner.position)
     }

@@ -11,7 +11,10 @@ extension Segment {
         if offset >= nextOffset || size == 0 { return size }
         if offset <= baseOffset { return 0 }
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
-        let start = try offsetIndex.floor(offset: offset)?.position ?? 0
+        let skipped = damage.last { $0.start.offset <= offset }
+        if let skipped, offset < skipped.end.offset { return skipped.start.position }
+        let start = max(
+            try offsetIndex.floor(offset: offset)?.position ?? 0, skipped?.end.position ?? 0)
         if start >= 0, start < size, let found = try scanForOffset(from: start, to: offset) {
             return found
         }

@@ -5,15 +5,6 @@ internal import Records
 
 /// Opening a segment's files, either without verification or with batch-by-batch recovery.
 extension Segment {
-    /// The result of verifying a segment.
-    struct VerificationResult {
-        /// The number of invalid bytes to truncate at the end of the segment.
-        let bytesToTruncate: Int
-        let batchError: RecordBatchError?
-        /// True if the segment has an offset gap, a change of the leader epoch or an invalid batch.
-        var isIrregular = false
-    }
-
     /// Opens a sealed, durable segment without verifying its batches. Missing or corrupt offset and time indexes are
     /// rebuilt.
     func openSealed(
@@ -111,79 +102,34 @@ extension Segment {
         return scanner.batchError == nil
     }
 
-    /// Verifies batches from the position set by `resume` up to the first invalid one, and rebuilds their index
-    /// entries. Calls `visit` for each valid batch. The caller truncates the invalid remainder.
-    func check(
-        upTo fileSize: Int, _ settings: LogConfiguration, visit: (RecordBatchHeader) -> Void
-    ) throws(LogError) -> VerificationResult {
-        let file = try file()
-        let begin = Int64(size)
-        defer { file.markVerified(begin..<Int64(size)) }
-        var scanner = BatchScanner(file, from: size, to: fileSize, window: LogLimits.scanWindow)
-        var fault: RecordBatchError?
-        var epoch = LeaderEpoch.none
-        while let header = try scanner.header() {
-            // A batch with a lower epoch is stale data from a truncation that was lost in a power failure.
-            guard header.baseOffset >= nextOffset, canConvertToRelativeOffset(header),
-                header.partitionLeaderEpoch >= epoch,
-                header.baseOffset == nextOffset || !settings.isOnlyCopy
-            else {
-                fault = .invalidOffsets(
-                    base: header.baseOffset.rawValue, lastDelta: header.lastOffsetDelta)
-                break
-            }
-            let batch = try scanner.batch(header)
-            guard batch.isCRCValid() else {
-                fault = .crcMismatch(stored: header.crc, computed: batch.computedCRC())
-                break
-            }
-            epoch = header.partitionLeaderEpoch
-            updateIndexes(for: header, settings.indexIntervalBytes)
-            visit(header)
-            scanner.skip(header)
-        }
-        let bytesToTruncate = fileSize - size
-        if bytesToTruncate > 0 { try LegacyMessageDetector.rejectIfPresent(in: file, at: size) }
-        return VerificationResult(
-            bytesToTruncate: bytesToTruncate, batchError: fault ?? scanner.batchError)
+    /// Continues a scan after corrupt bytes. The next batch receives an index entry, so that searches can skip them.
+    func skipDamage(upTo point: LogPoint) {
+        spans.appendUnverified(upTo: point)
+        (size, nextOffset, recordsEnd) = (point.position, point.offset, point.offset)
+        bytesSinceIndexEntry = Int(Int32.max) + 1
     }
 
-    /// Lets log recovery skip a corrupt batch instead of truncating the log there. The whole batch must be below the
-    /// offset `synced`, which rules out a torn write.
-    ///
-    /// The batch's own last offset is not trusted. Its end is the base offset of the following batch or segment. If
-    /// nothing readable follows, the batch must be the last one below `synced`.
-    ///
-    /// - Parameter next: The base offset of the next segment, or nil for the active segment.
-    /// - Returns: The header of the kept batch. Nil if the log must be truncated here. A corrupt transaction marker is
-    ///   never kept, because aborted records could then be read as committed.
-    func skipCorruptBatch(
-        upTo fileSize: Int, next: Offset?, synced: Offset
-    ) throws(LogError) -> RecordBatchHeader? {
-        var scanner = BatchScanner(
-            try file(), from: size, to: fileSize, window: LogLimits.headerWindow)
-        guard let corruptHeader = try scanner.header(), !corruptHeader.isControl else { return nil }
-        scanner.skip(corruptHeader)
-        var end = scanner.position == fileSize ? next : try scanner.header()?.baseOffset
-        if end == nil, next == nil, corruptHeader.baseOffset < synced {
-            // One corrupt field does not hide the end: the header stores it as a delta and as a count.
-            let isLastSynced =
-                corruptHeader.nextOffset == synced
-                || synced - corruptHeader.baseOffset == Int64(corruptHeader.recordCount)
-            if isLastSynced { end = synced }
-        }
-        guard let end, end > corruptHeader.baseOffset, end <= min(synced, next ?? synced) else {
-            return nil
-        }
-        size = scanner.position
-        (nextOffset, recordsEnd) = (end, end)
-        return corruptHeader
+    /// Removes everything after `point`. The segment accepts appends again. The caller updates the spans.
+    func truncate(to point: LogPoint) throws(LogError) {
+        guard isOnDisk else { return }
+        recents.removeAll()
+        hints.removeAll()
+        verifiedSpans = []
+        damage.removeAll { $0.start.position >= point.position }
+        try offsetIndex.truncate(to: point.offset)
+        try timeIndex.truncate(to: point.offset)
+        try transactionIndex.truncate(to: point.offset)
+        try truncateFile(to: point.position)
+        size = point.position
+        bytesSinceIndexEntry = 0
+        if size == 0 { firstTimestamp = nil }
+        try recoverTailState()
+        (nextOffset, recordsEnd) = (point.offset, point.offset)
+        recents.record(nextOffset, at: size)
     }
 
     /// Rewinds the segment to the last index entry at or below `offset` that matches the log file, or to the start if
-    /// there is none, so that `check` can start there.
-    ///
-    /// Returns the file size, to be passed to `check`.
+    /// there is none, so that a `LogScanner` can start there. Returns the file size.
     func resume(at offset: Offset) throws(LogError) -> Int {
         let fileSize = try fileSize(file())
         size = fileSize

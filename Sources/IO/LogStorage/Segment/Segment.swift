@@ -42,6 +42,12 @@ final class Segment {
     /// The largest timestamp of the first batch, once known.
     var firstTimestamp: Timestamp?
 
+    /// The description of the batches for the manifest.
+    var spans: SegmentSpans
+    /// The start positions of the sparse spans whose digests a read has verified.
+    var verifiedSpans: Set<Int> = []
+    /// The corrupt ranges that recovery has found and kept, in ascending order.
+    var damage: [SegmentDamage] = []
     var recents = RecentBatchPositions()
     var hints = ReadPositionCache()
 
@@ -70,6 +76,7 @@ final class Segment {
         recordsEnd = baseOffset
         offsetOfMaxTimestamp = baseOffset
         createdAt = now
+        spans = SegmentSpans(in: baseOffset)
         offsetIndex = OffsetIndex(
             baseOffset: baseOffset, path: stem + SegmentFileKind.offsetIndex.rawValue,
             on: fileSystem)
@@ -115,8 +122,9 @@ final class Segment {
         self.init(
             at: segmentInfo.baseOffset, in: directory, on: fileSystem, isOnDisk: true, now: now)
         size = segmentInfo.size
+        spans = segmentInfo.spans
         nextOffset = segmentInfo.nextOffset
-        recordsEnd = segmentInfo.recordsEnd
+        recordsEnd = segmentInfo.spans.end.offset
         maxTimestamp = segmentInfo.maxTimestamp
         offsetOfMaxTimestamp = segmentInfo.offsetOfMaxTimestamp
         firstTimestamp = segmentInfo.firstTimestamp
@@ -147,7 +155,10 @@ final class Segment {
             undoWrite(file)
             throw .file(error)
         }
-        for batch in batches { updateIndexes(for: batch, settings.indexIntervalBytes) }
+        for batch in batches {
+            spans.append(batch)
+            updateIndexes(for: batch, settings.indexIntervalBytes)
+        }
     }
 
     /// Truncates the partial data of a failed write. If that fails too, the next append retries and reports the error.

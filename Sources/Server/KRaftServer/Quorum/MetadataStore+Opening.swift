@@ -5,7 +5,7 @@ package import Ports
 internal import Raft
 
 extension MetadataStore {
-    /// Opens the node's metadata store. If the log is corrupt in the middle or lacks segments, a controller truncates
+    /// Opens the node's metadata store. If the log has lost synced records, a controller truncates
     /// it there, fetches the rest from the other voters, and does not vote until it has caught up. A sole voter has no
     /// other copy and fails to start.
     package static func open(
@@ -17,8 +17,9 @@ extension MetadataStore {
             try MetadataStore(
                 directory: directory, segments: segments, fileSystem: fileSystem, now: now)
         }
-        segments.isOnlyCopy = configuration.isController
         let files = LogStorage.SnapshotStore(in: directory, on: fileSystem)
+        segments.isOnlyCopy =
+            try !isLogSuperseded(files, on: fileSystem) && configuration.isController
         let loss: MetadataStoreError
         do throws(MetadataStoreError) {
             return try open()
@@ -26,9 +27,9 @@ extension MetadataStore {
             loss = .corruptLog(corruption)
         } catch .log(.missingRecords(let offsets)) {
             let reason =
-                "the segment files from offset \(offsets.lowerBound.rawValue) on are missing. No other controller "
+                "the records from offset \(offsets.lowerBound.rawValue) on are missing. No other controller "
                 + "has these records. Restore the directory from a backup. To start without the records instead, "
-                + "delete the marker file (rm \(files.directory)/.martlet_segments.*)."
+                + "delete the manifest (rm \(files.directory)/\(PartitionLog.manifestName))."
             loss = .log(.corruptFile(path: files.directory, reason: reason))
         } catch {
             throw error
@@ -41,6 +42,22 @@ extension MetadataStore {
         }
         segments.isOnlyCopy = false
         return try open()
+    }
+
+    /// Returns true if the newest snapshot lies beyond everything that the log has synced, as after a quorum recovery.
+    /// The log is then discarded, so its damage does not matter.
+    private static func isLogSuperseded(
+        _ files: LogStorage.SnapshotStore, on fileSystem: any FileSystem
+    ) throws(MetadataStoreError) -> Bool {
+        do throws(LogError) {
+            let head = try onDisk { () throws(FileError) in
+                try ManifestHead.read(in: files.directory, on: fileSystem)
+            }
+            guard let head, let newest = try files.list().last else { return false }
+            return newest.offset > head.syncedPoint.offset
+        } catch {
+            throw .log(error)
+        }
     }
 
     /// Creates or removes the marker files that restrict the elections of a controller without metadata (decision

@@ -24,9 +24,8 @@ package enum MetadataStoreError: Error, CustomStringConvertible {
             "\(LogError.midLogCorruption(corruption)). No other controller has these records. Restore the directory "
                 + "from a backup. To discard the records instead, truncate the file "
                 + "(truncate -s \(corruption.position) \(corruption.path))"
-                + (corruption.newerSegments > 0
-                    ? " and delete the newer .log files and the hidden .martlet_segments.* file next to it."
-                    : ".")
+                + (corruption.newerSegments > 0 ? ", delete the newer .log files," : "")
+                + " and delete the hidden file \(PartitionLog.manifestName) next to it."
         case .tooNew(let path, let unsupportedFeature):
             "\(path) was written by a newer version: \(unsupportedFeature). Start this node with that version."
         }
@@ -72,6 +71,8 @@ package final class MetadataStore {
                 .metadata, topicID: .metadata, in: files.directory, configuration: segments,
                 salvage: salvage,
                 on: fileSystem, now: now)
+            // `open` has recorded any loss in the data loss marker.
+            try log.clearLoss()
             // Flush the recovered log, because elections must be based on durable data.
             try log.flush()
             try files.removeLeftoverFiles()

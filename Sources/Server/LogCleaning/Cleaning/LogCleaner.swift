@@ -213,7 +213,7 @@ final class LogCleaner {
                 abort(run)
                 return false
             }
-            replicaManager.maintenance.remove(removal, of: partition)
+            partition.segmentsReplaced(removal)
             return true
         } catch {
             abort(run)

@@ -28,7 +28,9 @@ extension LogScrubber {
         }
         partition.addCorruptRange(CorruptRange(from: corruption.offset, to: corruption.end))
         guard partition.assigned.replicas.count > 1 else {
-            return repairHeader(run, corruption, isFirstReport: isFirstReport)
+            return repairHeader(run, corruption, isFirstReport: isFirstReport) { scrubber in
+                scrubber.repair(run, corruption, isFirstReport: isFirstReport)
+            }
         }
         guard partition.leader != nil, partition.leadershipTransfer == nil else {
             return repair(run, corruption, isFirstReport: isFirstReport)
@@ -42,23 +44,27 @@ extension LogScrubber {
         handover.begin()
     }
 
-    /// Tries to correct a flipped bit in a batch header, for a partition that has no other replica to repair from.
+    /// Tries to correct a flipped bit in a batch header, because no other replica supplies the batch. Calls `otherwise`
+    /// if the header cannot be corrected.
     private func repairHeader(
-        _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, isFirstReport: Bool
+        _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, isFirstReport: Bool,
+        otherwise: @escaping (LogScrubber) -> Void
     ) {
-        let (bound, scan) = (LoopBound((self, run), on: context.loop), run.scan)
+        let (bound, scan) = (LoopBound((self, run, otherwise), on: context.loop), run.scan)
         run.partition.directory.background.perform {
             let result = Result { () throws(LogError) in try scan.repairHeader() }
-            bound.post { scrubber, run in
+            bound.post { scrubber, run, otherwise in
                 guard !scrubber.context.isClosed else { return }
-                if case .success(true) = result {
-                    return scrubber.finishRepair(
-                        run, corruption, .repaired, isFirstReport: isFirstReport)
+                let partition = run.partition
+                do throws(LogError) {
+                    guard try result.get() else { return otherwise(scrubber) }
+                    try partition.log.headerRepaired(scan, now: scrubber.context.loop.wallTime)
+                    partition.log.highWatermarkAdvanced(to: partition.highWatermark)
+                    scrubber.finishRepair(run, corruption, .repaired, isFirstReport: isFirstReport)
+                } catch {
+                    if !error.isNotFound { partition.storageFailed(error) }
+                    otherwise(scrubber)
                 }
-                if case .failure(let error) = result, !error.isNotFound {
-                    run.partition.storageFailed(error)
-                }
-                scrubber.repair(run, corruption, isFirstReport: isFirstReport)
             }
         }
     }
@@ -86,24 +92,17 @@ extension LogScrubber {
         run.leaderEpoch = partition.assigned.leaderEpoch
         do throws(LogError) {
             let now = context.loop.wallTime
-            // The first attempt always tries the other replicas.
-            let acceptsLoss = !isFirstReport && partition.log.isLossAccepted(at: corruption.offset)
             // No repair starts while a compaction is running. The compaction hits the corruption too, and the next
             // round retries.
             let job = try partition.log.beginRepair(
-                run.scan, isCompacted: isCompacted(run), acceptsLoss: acceptsLoss, now: now)
+                run.scan, isCompacted: isCompacted(run), now: now)
             guard let job else {
                 return finishRepair(run, corruption, .closed, isFirstReport: isFirstReport)
-            }
-            if acceptsLoss {
-                logCorruption("recordLossAccepted", run, corruption, corruption.reason)
             }
             // Repairs are not throttled, because the partition has one intact replica fewer until they finish.
             let repair = SegmentRepair(partition, job, replicaManager: replicaManager) {
                 [weak self] outcome in
-                self?.finishRepair(
-                    run, corruption, outcome, isFirstReport: isFirstReport, acceptsLoss: acceptsLoss
-                )
+                self?.repairEnded(run, corruption, outcome, isFirstReport: isFirstReport)
             }
             run.repair = repair
             repair.step()
@@ -114,9 +113,27 @@ extension LogScrubber {
         }
     }
 
+    /// Ends a repair from other replicas. If none of them has a batch that recovery has found corrupt, the batch's
+    /// header may still be correctable.
+    private func repairEnded(
+        _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
+        _ outcome: SegmentRepair.Outcome,
+        isFirstReport: Bool
+    ) {
+        let isKnown = run.partition.log.health.damagedRanges.contains {
+            $0.cause == .corrupt && $0.offsets.contains(corruption.offset)
+        }
+        guard case .failed = outcome, isKnown, !run.partition.isOffline else {
+            return finishRepair(run, corruption, outcome, isFirstReport: isFirstReport)
+        }
+        repairHeader(run, corruption, isFirstReport: isFirstReport) { scrubber in
+            scrubber.finishRepair(run, corruption, outcome, isFirstReport: isFirstReport)
+        }
+    }
+
     private func finishRepair(
         _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
-        _ outcome: SegmentRepair.Outcome, isFirstReport: Bool, acceptsLoss: Bool = false
+        _ outcome: SegmentRepair.Outcome, isFirstReport: Bool
     ) {
         run.repair = nil
         let partition = run.partition
@@ -127,9 +144,9 @@ extension LogScrubber {
             metrics.recordRepair()
             replicaManager.corruptionListener?.corruptionRepaired(in: partition.key)
             context.node.log.info(
-                acceptsLoss ? "lostRecordsSkipped" : "segmentRepaired",
+                "segmentRepaired",
                 ["partition": partition.name, "file": corruption.path])
-            watchMissingRecords(of: partition.key)
+            watchDamagedRanges(of: partition.key)
         case .failed(let cause, let isLost):
             if isFirstReport { logCorruption("segmentRepairFailed", run, corruption, cause) }
             guard !isLost || !beginResync(run, corruption) else { break }

@@ -31,7 +31,7 @@ extension LogScrubber {
     /// while its repair is retried. Missing records are omitted, because they have their own report.
     private func reportableCorruption(of partition: Partition) -> [Range<Offset>] {
         let reported = reportedCorruption[partition.key] ?? []
-        let missing = partition.log.missingRecords
+        let missing = partition.log.health.missingRanges
         return partition.corruptRanges.filter { range in
             (range.isUnrepaired || reported.contains { $0.lowerBound == range.from })
                 && range.to > partition.log.logStartOffset

@@ -60,7 +60,7 @@ final class LogScrubber {
     private var isRecheckScheduled = false
     /// The corrupt segments that have been logged and are not repaired yet.
     var corruptSegments: Set<SegmentKey> = []
-    var missingRecordsWatches: [PartitionKey: MissingRecordsWatch] = [:]
+    var damageWatches: [PartitionKey: DamageWatch] = [:]
     /// The corrupt offsets that the health reports list. A partition has an entry while its report timer runs.
     var reportedCorruption: [PartitionKey: [Range<Offset>]] = [:]
     /// The segments with valid checksums that differ from the leader's and have already been logged.
@@ -218,6 +218,11 @@ final class LogScrubber {
         case .success(.intact(let bytes)):
             clearSuspectedRanges(run)
             clearCorruption(run)
+            do throws(LogError) {
+                try run.partition.log.segmentVerified(scan)
+            } catch {
+                run.partition.storageFailed(error)
+            }
             throttle(run, after: bytes) { $0.compare($1) }
         case .success(.deleted):
             clearSuspectedRanges(run)

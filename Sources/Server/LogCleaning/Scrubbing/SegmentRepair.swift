@@ -165,7 +165,8 @@ final class SegmentRepair {
             case .failure(let error):
                 if case .unexpectedOffset = error { repair.isLost = true }
                 // The leader epochs that began among missing records may be unknown.
-                if case .unexpectedEpoch = error, !repair.partition.log.missingRecords.isEmpty {
+                if case .unexpectedEpoch = error, !repair.partition.log.health.missingRanges.isEmpty
+                {
                     repair.isLost = true
                 }
                 repair.dropSource(by: replica, error.description, from: offset)
@@ -196,7 +197,7 @@ final class SegmentRepair {
                 discard()
                 return end(.closed)
             }
-            replicaManager.maintenance.remove(removal, of: partition)
+            partition.segmentsReplaced(removal)
             step()
         } catch {
             abort(because: error.description)

@@ -124,11 +124,15 @@ final class LogDirectoryLoader: Sendable {
         let opened = try PartitionLog.open(
             name, topicID: nil, in: path, configuration: configuration,
             history: contents.checkpointState(of: name),
-            salvage: salvage,
+            salvage: salvage, newID: LogIdentity(UUID.random { node.world.entropy.next() }),
             on: node.world.fileSystem, now: now
         ) { [self] remaining in
             state.withLock { $0.remaining.segments[index] = remaining }
         }
+        if let damage = opened.recoveryReport.manifestDamage {
+            log.manifestRebuilt(of: name, damage)
+        }
+
         if opened.recoveryReport.wasRecovered { reportRecovery(of: opened, name) }
         return opened
     }
@@ -136,8 +140,11 @@ final class LogDirectoryLoader: Sendable {
     private func reportRecovery(of opened: PartitionLog, _ name: TopicPartition) {
         state.withLock { $0.recovered += 1 }
         let opening = opened.recoveryReport
-        if let offset = opening.firstRetainedCorruptOffset {
-            log.warn("corruptBatchKept", ["partition": name, "offset": offset.rawValue])
+        log.debug("recoveryPlanned", ["partition": name, "branches": opening.branchNames])
+        for range in opened.health.damagedRanges where range.cause == .corrupt {
+            log.warn(
+                "corruptBatchKept",
+                ["partition": name, "offset": range.offsets.lowerBound.rawValue])
         }
         for offset in opening.repairedHeaders {
             log.warn("batchHeaderRepaired", ["partition": name, "offset": offset.rawValue])

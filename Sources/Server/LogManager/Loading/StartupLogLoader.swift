@@ -171,19 +171,6 @@ package final class StartupLogLoader: Sendable {
         if start < end { node.setAside.recordMissing(start..<end, of: name) }
     }
 
-    /// Identifies logs that an operator may have moved by hand, whose checkpoint entries are still in another
-    /// directory.
-    private func detectMovedLogs(_ all: inout [DirectoryID: LogDirectory.Contents]) {
-        var left: Set<TopicPartition> = []
-        for contents in all.values {
-            left.formUnion(
-                Set(contents.recoveryPoints.keys).subtracting(contents.logs.map(\.partition)))
-        }
-        for (id, contents) in all {
-            all[id]?.movedHere = left.subtracting(contents.recoveryPoints.keys)
-        }
-    }
-
     /// Renames duplicate logs that were never synced as stray logs. Such a duplicate arises when power fails before the
     /// first sync, the directory is offline at the next startup, and the log is recreated elsewhere. None of its data
     /// was durable, but the files are kept anyway.
@@ -315,7 +302,7 @@ package final class StartupLogLoader: Sendable {
         }
         renameUnsyncedDuplicates(&contents)
         reportMissingLogs(contents)
-        detectMovedLogs(&contents)
+
         let all = contents
         state.withLock { $0.contents = all }
         detectDuplicateLogs(contents)
@@ -346,23 +333,21 @@ package final class StartupLogLoader: Sendable {
         _ open: LockedLogDirectory
     ) {
         let handle = open.handle
-        let report = opened.recoveryReport
+        let (report, loss) = (opened.recoveryReport, opened.health.loss)
         // Records that recovery has set aside are already reported.
         if report.setAside.allSatisfy({ $0.impact == .noLoss }),
-            report.hasLostSyncedData || opened.logEndOffset < contents.highWatermarks[name] ?? .zero
+            loss != nil || opened.logEndOffset < contents.highWatermarks[name] ?? .zero
         {
             recordMissingOffsets(
-                of: name, from: opened.logEndOffset, upTo: opened.missingUpTo, contents)
+                of: name, from: opened.logEndOffset, upTo: loss?.provenEnd, contents)
         }
-        if report.hasLostSyncedData {
+        if let loss {
             state.withLock { $0.hasLostData = true }
             log.error(
                 "logCorrupt",
                 [
                     "partition": name, "logEnd": opened.logEndOffset.rawValue,
-                    "synced": max(
-                        contents.recoveryPoints[name] ?? .zero, opened.missingUpTo ?? .zero
-                    ).rawValue,
+                    "synced": loss.provenEnd.rawValue,
                     "fault": report.firstCorruption ?? "none",
                 ])
         }
@@ -436,10 +421,11 @@ package final class StartupLogLoader: Sendable {
         for (name, path) in contents?.futures ?? [] {
             handle.background.perform { [self] in
                 do throws(LogError) {
-                    // The copy is truncated at its first gap, which a power loss may have caused. A compacted log is
-                    // copied again.
+                    // A copy that is not whole is started again.
                     let opened = try PartitionLog.open(
-                        name, topicID: nil, in: path, on: node.world.fileSystem, now: now)
+                        name, topicID: nil, in: path,
+                        newID: LogIdentity(UUID.random { node.world.entropy.next() }),
+                        on: node.world.fileSystem, now: now)
                     guard let id = opened.topicID else {
                         log.warn("directoryIgnored", ["path": path])
                         return

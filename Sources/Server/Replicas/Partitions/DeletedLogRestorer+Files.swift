@@ -145,10 +145,10 @@ extension DeletedLogRestorer {
         }
         guard partition.directory.areStaleEntriesRemoved(since: round) else { return }
         let log = partition.log
-        do throws(FileError) {
-            try DeletedLogState.removeMarkers(in: log.directory, on: context.node.world.fileSystem)
+        do throws(LogError) {
+            try log.endRetention()
         } catch {
-            context.node.log.warn("markerDeleteFailed", ["path": log.directory, "cause": error])
+            partition.storageFailed(error)
         }
         let end = log.logEndOffset
         restore.step = .finished(

@@ -273,6 +273,7 @@ package final class FutureReplica {
         guard log.logEndOffset == source.logEndOffset else { return partition.endResync() }
         if source.isOnDisk { try log.createFiles() }
         try log.inheritRemoteSegments(of: source)
+        try log.inheritLoss(of: source)
         try syncBeforeSwap()
     }
 

@@ -76,11 +76,7 @@ package final class LogMaintenance: LogMaintainer {
             if waited, !partition.log.isRecoveryPointLowered {
                 replicaManager.followerListener?.followerOffsetsChanged(partition)
             }
-            do throws(LogError) {
-                try partition.log.removeTruncationMarker()
-            } catch {
-                partition.storageFailed(error)
-            }
+
         }
     }
 

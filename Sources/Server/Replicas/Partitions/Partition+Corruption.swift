@@ -44,7 +44,7 @@ extension Partition {
             replicaManager.corruptionListener?.reportCorruption(
                 in: key, corruptRange.from..<corruptRange.to)
         }
-        replicaManager.corruptionListener?.watchMissingRecords(of: key)
+        replicaManager.corruptionListener?.watchDamagedRanges(of: key)
     }
 
     /// True while a replica outside the ISR is being repaired. It must not rejoin the ISR until the repair ends.
@@ -89,15 +89,24 @@ extension Partition {
         return corruptRanges.filter { $0.to > offset }.min { $0.from < $1.from }
     }
 
-    /// Like `firstCorruptRange(from:)`. For a `read_committed` consumer, missing records also hide the earlier records
-    /// of transactions whose markers may be missing.
+    /// Like `firstCorruptRange(from:)`. For a `read_committed` consumer, a damaged range also hides the earlier records
+    /// of transactions whose markers may be in that range.
     func firstCorruptRange(from offset: Offset, for reader: FetchClient) -> CorruptRange? {
         guard let first = firstCorruptRange(from: offset) else { return nil }
         guard case .consumer(readCommitted: true, _) = reader,
-            let missing = log.missingRecords.first(where: { $0.offsets.contains(first.from) })
+            let damaged = log.health.damagedRanges.first(where: { $0.offsets.contains(first.from) })
         else { return first }
         return CorruptRange(
-            from: missing.firstUndecidedOffset, to: first.to, isUnrepaired: first.isUnrepaired)
+            from: damaged.firstUndecidedOffset, to: first.to, isUnrepaired: first.isUnrepaired)
+    }
+
+    /// Removes the files that a compaction or a repair has replaced, and requests the flush that adds the new segment
+    /// to the manifest.
+    package func segmentsReplaced(_ removal: SegmentRemoval) {
+        replicaManager.maintenance.remove(removal, of: self)
+        replicaManager.groupCommit.add(self)
+        // A repair may have loaded the producer state again.
+        log.highWatermarkAdvanced(to: highWatermark)
     }
 
     /// Looks for deleted or shortened segment files, which would otherwise go unnoticed until a read opens them. The
@@ -122,7 +131,7 @@ extension Partition {
             replicaManager.storageFailed(error, in: self)
             return false
         }
-        replicaManager.corruptionListener?.watchMissingRecords(of: key)
+        replicaManager.corruptionListener?.watchDamagedRanges(of: key)
         return true
     }
 }

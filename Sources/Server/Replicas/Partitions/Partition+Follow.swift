@@ -110,6 +110,7 @@ extension Partition {
     /// Applies the high watermark and log start offset from the leader's fetch response.
     func applyLeaderHighWatermark(_ leaderHighWatermark: Offset, logStart: Offset) {
         isLogEndConfirmed = leaderHighWatermark <= log.logEndOffset || isLogEndConfirmed
+        if leaderHighWatermark <= log.logEndOffset, !isTruncationPending { clearLoss() }
         if follower?.applyLeaderHighWatermark(leaderHighWatermark) == true { highWatermarkMoved() }
         guard logStart > log.earliestOffset, logStart <= highWatermark else { return }
         do throws(LogError) {

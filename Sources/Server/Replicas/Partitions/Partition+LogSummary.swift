@@ -9,11 +9,11 @@ extension Partition {
     /// the log any more complete.
     ///
     /// No checksum covers the base offset and the leader epoch of a batch, so a damaged log can look longer than an
-    /// intact log. The summary therefore ends at `gapOffset`, and before a future leader epoch.
+    /// intact log. The summary therefore ends where the log is unreliable, and before a future leader epoch.
     package func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }
-        let limits = [log.gapOffset, impossibleEpoch?.startOffset]
+        let limits = [log.loss?.refetchOffset, impossibleEpoch?.startOffset]
         let trustedEnd = limits.compactMap { $0 }.reduce(log.logEndOffset, min)
         var end = trustedEnd
         for entry in log.epochEntries.reversed() where entry.startOffset < end {

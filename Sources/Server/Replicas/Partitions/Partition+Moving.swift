@@ -46,7 +46,7 @@ extension Partition {
         let target = future?.directory ?? directory
         guard case .follower(let leader) = role, hasSpaceForCopy(in: target),
             // The records above the high watermark are copied from the local log.
-            log.missingRecords.allSatisfy({ $0.offsets.upperBound <= highWatermark })
+            log.health.damagedRanges.allSatisfy({ $0.offsets.upperBound <= highWatermark })
         else { return false }
         endMove()
         // The cleaner checkpoint of this log must not be applied to the copy.
@@ -114,7 +114,7 @@ extension Partition {
         let isCompacted =
             settings.cleaning != nil
             || [log, copy].contains { $0.isCompacted(from: $0.logStartOffset) }
-        if isCompacted || !copy.missingRecords.isEmpty || !sharesPrefix(with: copy) {
+        if isCompacted || !copy.health.isWhole || !sharesPrefix(with: copy) {
             try copy.truncateFully(andStartAt: log.logStartOffset, now: context.loop.wallTime)
         }
         return copy
@@ -135,7 +135,7 @@ extension Partition {
         let id = UUID.random { context.node.world.entropy.next() }
         let copy = try PartitionLog.open(
             name, topicID: key.topicID, in: target.path(ofFuture: name, id),
-            configuration: settings.log, on: context.node.world.fileSystem,
+            configuration: settings.log, newID: LogIdentity(id), on: context.node.world.fileSystem,
             now: context.loop.wallTime)
         try copy.truncateFully(andStartAt: log.logStartOffset, now: context.loop.wallTime)
         // Create the directory now, because a restart resumes the move only if it finds that directory.
@@ -264,6 +264,7 @@ extension Partition {
         isSwappingLog = false
         do throws(LogError) {
             if let leader { try log.beginEpoch(leader.leaderEpoch) }
+            try log.setHasOtherReplicas(assigned.replicas != [context.nodeID])
             // The checkpoint files of the new directory do not have the log start offset yet.
             try log.persistLogStart(after: log.earliestOffset)
             if log.logStartOffset > .zero { replicaManager.groupCommit.add(self) }

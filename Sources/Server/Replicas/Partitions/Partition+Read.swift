@@ -178,9 +178,15 @@ extension Partition {
     private func failure(
         _ error: LogError, readingAt offset: Offset, for reader: FetchClient
     ) -> FetchPartitionResult {
-        if case .corruptBatch = error, assigned.replicas.count == 1 {
-            // The scrubber can repair a flipped bit in a batch header.
-            replicaManager.corruptionListener?.reportCorruption(in: key, offset..<offset.next)
+        if case .corruptBatch = error {
+            // The client retries while the scrubber repairs the batch, and is rejected once the repair has failed.
+            let known = firstCorruptRange(from: offset)
+            if known == nil {
+                replicaManager.corruptionListener?.reportCorruption(in: key, offset..<offset.next)
+            }
+            if known?.isUnrepaired != true, assigned.replicas.count > 1 {
+                return .failure(.kafkaStorageError)
+            }
         }
         // Return no offsets with the error: an out-of-range offset may be valid in another replica's log.
         let code = errorCode(reading: error)
@@ -221,7 +227,7 @@ extension Partition {
         guard !slice.isEmpty else { return [] }
         guard slice.count > Self.copiedRecordSetBytesMax || replicaManager.mayCopy(slice.count)
         else {
-            return slice.outgoingChunk(crcCheck(from: slice.start.offset)).map { [$0] } ?? []
+            return slice.outgoingChunk(verifier(for: slice)).map { [$0] } ?? []
         }
         if let epoch = leader?.leaderEpoch,
             let bytes = replicaManager.tailBatchCache.bytes(
@@ -229,7 +235,7 @@ extension Partition {
         {
             return [.bytes(bytes)]
         }
-        let check = crcCheck(from: slice.start.offset)
+        let check = verifier(for: slice)
         guard slice.count <= Self.copiedRecordSetBytesMax else {
             return slice.outgoingChunk(check).map { [$0] } ?? []
         }
@@ -239,25 +245,17 @@ extension Partition {
         return [.bytes(bytes)]
     }
 
-    /// Returns a verifier that checks batch CRCs before the batches are sent. It covers only data that has to be read
-    /// from disk, because only that data passes through this process. A CRC mismatch triggers an immediate scrub of the
-    /// segment.
-    private func crcCheck(from start: Offset) -> FileRegionVerifier {
+    /// Returns a verifier that checks the CRCs, base offsets and leader epochs of batches before they are sent. It covers
+    /// only data that has to be read from disk, because only that data passes through this process. A mismatch triggers
+    /// an immediate scrub of the segment.
+    private func verifier(for slice: LogSlice) -> FileRegionVerifier {
         let (owner, key) = (LoopBound(replicaManager, on: context.loop), key)
+        let check = log.readCheck(for: slice)
         return FileRegionVerifier { bytes in
-            var batches = RecordBatchSequence(bytes)
-            var place = start..<start.next
-            do throws(RecordBatchError) {
-                while let batch = try batches.next() {
-                    let end = batch.header.nextOffset
-                    place = place.lowerBound..<max(end, place.upperBound)
-                    try batch.checkCRC()
-                    place = end..<end.next
-                }
-                return batches.position
-            } catch {
-                let corruptOffsets = place
-                owner.post { $0.corruptionListener?.reportCorruption(in: key, corruptOffsets) }
+            switch check.verify(bytes) {
+            case .valid(let count): return count
+            case .corrupt(let offsets):
+                owner.post { $0.corruptionListener?.reportCorruption(in: key, offsets) }
                 return nil
             }
         }

@@ -29,7 +29,7 @@ extension Partition {
     }
 
     /// True while the follower must not fetch, because a truncation is pending.
-    var isTruncationPending: Bool { isSettingAside || log.gapOffset != nil }
+    var isTruncationPending: Bool { isSettingAside || log.loss?.refetchOffset != nil }
 
     /// Returns the assessment of the records from `offset` on, which the leader does not have. Returns nil if they are
     /// certainly uncommitted.
@@ -148,9 +148,9 @@ extension Partition {
 
     // MARK: Logs that recovery has repaired
 
-    /// Truncates a follower's log at the gap that recovery has left, so that it fetches the lost records again.
+    /// Truncates a follower's log where recovery has found it unreliable, so that it fetches these records again.
     func refetchFromGap() {
-        guard follower != nil, !isSettingAside, let gap = log.gapOffset else { return }
+        guard follower != nil, !isSettingAside, let gap = log.loss?.refetchOffset else { return }
         guard !isSwappingLog else {
             return resumeAfterSettingAside(after: Self.setAsideRetryBackoff)
         }
@@ -159,7 +159,7 @@ extension Partition {
             try setAside(Removal(reason: .truncation, impact: .possiblyCommitted, offset: target)) {
                 [self] destination throws(LogError) in
                 try truncate(to: target, movingSegmentsTo: destination)
-                try log.removeGapMarker()
+                try log.clearRefetchOffset()
                 syncIfNeeded()
             }
         } catch {
@@ -171,12 +171,13 @@ extension Partition {
     func prepareRecoveredLog(for state: ReplicaAssignmentState) {
         do throws(LogError) {
             let isOnlyReplica = state.replicas == [context.nodeID]
-            if try log.repairLeaderEpochs(above: state.leaderEpoch, isOnlyReplica: isOnlyReplica) {
+            try log.setHasOtherReplicas(!isOnlyReplica)
+            if isOnlyReplica, try log.repairLeaderEpochs(above: state.leaderEpoch) {
                 context.node.log.warn(
                     "batchHeaderRepaired", ["partition": name, "field": "leaderEpoch"])
             }
             if state.leader == context.nodeID {
-                try log.removeGapMarker()
+                try log.clearRefetchOffset()
             } else if state.leader != .none {
                 try log.markForRefetch(epochsAbove: state.leaderEpoch)
             }
@@ -187,6 +188,17 @@ extension Partition {
         reportMissingRecords(isLeader: state.leader == context.nodeID)
         // The log may have lost its end, or the previous process may have stopped right after a truncation.
         lowerCheckpointsToLogEnd()
+    }
+
+    /// Clears the loss that recovery has found, because this replica leads or has caught up with its leader.
+    func clearLoss() {
+        guard log.loss != nil else { return }
+        do throws(LogError) {
+            try log.clearLoss()
+            replicaManager.groupCommit.add(self)
+        } catch {
+            storageFailed(error)
+        }
     }
 
     /// Reports the records that were missing at startup as lost if this replica leads without them. A follower fetches

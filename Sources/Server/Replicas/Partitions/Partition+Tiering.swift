@@ -179,7 +179,9 @@ extension Partition {
     package func restoreProducers(from state: LogContinuation, aborted: [AbortedTransaction])
         throws(LogError)
     {
-        guard !areAppendsBlocked, !isTruncationPending, log.missingRecords.isEmpty else { return }
+        guard !areAppendsBlocked, !isTruncationPending, log.health.damagedRanges.isEmpty else {
+            return
+        }
         try log.restoreProducers(from: state, aborted: aborted, now: context.loop.wallTime)
         guard !log.lacksProducerState else { return }
         context.node.log.warn("producerStateRestored", ["partition": name])
@@ -198,7 +200,7 @@ extension Partition {
     /// Advances the log start offset to the start of the local log, if the topic still exists but no longer uses tiered
     /// storage (KIP-950).
     func forgetRemoteSegmentsIfDisabled() {
-        guard log.hasTieredMarker || log.remoteStartOffset != nil, !isOffline,
+        guard log.isTiered || log.remoteStartOffset != nil, !isOffline,
             !context.isDeletionHeld,
             let topic = context.image.topic(key.topicID),
             replicaManager.topicSettings.settings(of: topic.name).tiering == nil,

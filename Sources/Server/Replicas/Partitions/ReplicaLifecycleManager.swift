@@ -178,7 +178,9 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
         do throws(LogError) {
             let log = try PartitionLog.open(
                 name, topicID: key.topicID, in: directory.path(of: name),
-                configuration: settings.log, on: context.node.world.fileSystem,
+                configuration: settings.log,
+                newID: LogIdentity(UUID.random { context.node.world.entropy.next() }),
+                on: context.node.world.fileSystem,
                 now: context.loop.wallTime)
             if directory.hasStaleCheckpoints(name) {
                 // Block appends until the checkpoint files no longer have entries for an earlier partition of the same

@@ -28,7 +28,7 @@ package protocol CorruptionListener: AnyObject {
     /// Called when a read has found corrupt data in `range`.
     func reportCorruption(in key: PartitionKey, _ range: Range<Offset>)
     /// Called when the log may have missing records that can be repaired now.
-    func watchMissingRecords(of key: PartitionKey)
+    func watchDamagedRanges(of key: PartitionKey)
     /// Called after a corrupt range has been marked as unrepaired.
     func watchCorruptRanges(of key: PartitionKey)
     /// Called after the log's corrupt segments have been repaired or replaced.

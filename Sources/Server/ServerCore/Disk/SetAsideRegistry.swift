@@ -73,12 +73,9 @@ public final class SetAsideRegistry: Sendable {
 
     /// Replaces the report of a replica's missing records. `name` is nil if the replica has been removed.
     public func setUnrepaired(
-        _ missing: [MissingRecords], of key: PartitionKey, named name: TopicPartition?
+        _ offsets: [Range<Offset>], of key: PartitionKey, named name: TopicPartition?
     ) {
-        let descriptions = missing.compactMap { records -> String? in
-            let file = records.acceptancePath.split(separator: "/").last ?? ""
-            return name.map { "\($0.describing(records.offsets)) (accept-loss file \(file))" }
-        }
+        let descriptions = offsets.compactMap { name?.describing($0) }
         unrepaired.withLock { $0[key] = descriptions.isEmpty ? nil : descriptions }
     }
 
@@ -159,31 +156,31 @@ extension LogError {
 }
 
 extension Log {
-    /// Logs an accept-loss file whose offsets match no missing records. `valid` has the paths that would match.
-    public func acceptLossFileIgnored(_ path: String, of name: TopicPartition, valid: [String]) {
+    /// Logs that a log had a damaged manifest, which recovery has replaced.
+    public func manifestRebuilt(of partition: TopicPartition, _ damage: String) {
         warn(
-            "acceptLossFileIgnored",
+            "manifestRebuilt",
             [
-                "partition": name, "file": path,
-                "cause": "The offsets in the file name match no range of missing records.",
+                "partition": partition, "cause": damage,
                 "remedy":
-                    "Remove the file. Accepting a loss cannot be undone, and requires this file: "
-                    + valid.joined(separator: " or "),
+                    "The broker has rebuilt the manifest from the segments. Check the disk, and compare the "
+                    + "replicas with `martlet verify`.",
             ])
     }
 
     /// Logs that a replica has lost records with its segment files.
-    public func recordsMissing(_ records: MissingRecords, of partition: TopicPartition) {
+    public func recordsMissing(_ offsets: Range<Offset>, of partition: TopicPartition) {
         error(
             "recordsMissing",
             [
-                "partition": partition, "from": records.offsets.lowerBound.rawValue,
-                "below": records.offsets.upperBound.rawValue,
+                "partition": partition, "from": offsets.lowerBound.rawValue,
+                "below": offsets.upperBound.rawValue,
                 "cause": "A segment file was deleted, emptied or shortened.",
                 "remedy":
                     "The broker copies the records from another replica. If no replica has them, stop the "
                     + "broker, restore the files from a backup, and start the broker. Accepting the loss cannot be "
-                    + "undone. If no backup exists, accept the loss with: touch \(records.acceptancePath)",
+                    + "undone. If no backup exists, stop the broker and accept the loss with: "
+                    + "martlet storage accept-loss -c FILE --partition \(partition)",
             ])
     }
 

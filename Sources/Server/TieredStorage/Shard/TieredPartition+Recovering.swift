@@ -44,7 +44,7 @@ extension TieredPartition {
             // log with the objects in the bucket instead. Without this fallback, an outage of the metadata topic would
             // also make this partition unavailable.
             let log = partition.log
-            let looksIntact = log.size > 0 && !log.recoveryReport.hasLostSyncedData
+            let looksIntact = log.size > 0 && !log.health.isIncomplete
             if loading.failure != nil, looksIntact { leadIfLogReachesBucketEnd() }
             return
         }

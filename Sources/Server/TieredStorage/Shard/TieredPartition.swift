@@ -222,7 +222,7 @@ final class TieredPartition {
         do throws(LogError) {
             // Write the tiered marker file before any segment is deleted. With the marker, the log also persists its
             // start offset when total retention deletes local segments.
-            if partition.log.isOnDisk { try partition.log.writeTieredMarker() }
+            if partition.log.isOnDisk { try partition.log.markTiered() }
             let removal = try partition.log.deleteUploadedSegments(
                 below: remoteLog().uploadedEnd, age: tiering.localRetention,
                 bytes: tiering.localRetentionBytes, highWatermark: partition.highWatermark,

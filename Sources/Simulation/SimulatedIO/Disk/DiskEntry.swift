@@ -154,7 +154,12 @@ package final class DiskFile {
         let whole = random.nextInt(changes.count)
         for change in changes[..<whole] { apply(change, to: &left) }
         guard case .wrote(let bytes, let offset) = changes[whole] else { return }
-        left.write(bytes[0..<random.nextInt(bytes.count + 1)], at: offset)
+        var count = random.nextInt(bytes.count + 1)
+        // A sector is overwritten atomically. An append can end anywhere, because the file size is stored separately.
+        if offset + count < left.size {
+            count = max(0, count - (offset + count) % Self.sectorBytes)
+        }
+        left.write(bytes[0..<count], at: offset)
     }
 
     private func apply(_ change: Change, to extents: inout FileExtents) {

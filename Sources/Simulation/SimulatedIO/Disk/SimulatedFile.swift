@@ -41,14 +41,16 @@ final class SimulatedFile: File, @unchecked Sendable {
         var writer = ByteWriter(capacity: parts.reduce(0) { $0 + $1.count })
         for part in parts { writer.bytes(part) }
         let whole = writer.finish()
-        let bytes = disk.isFull ? whole[0..<whole.count / 2] : whole
+        // Overwriting existing bytes needs no space.
+        let lacksSpace = disk.isFull && Int(offset) + whole.count > file.content.size
+        let bytes = lacksSpace ? whole[0..<whole.count / 2] : whole
         disk.time.trace.record(
             .write, file.number, UInt64(offset), UInt64(bytes.crc32c(0..<bytes.count)),
             at: disk.time.now)
         if !bytes.isEmpty { file.write(bytes, at: Int(offset)) }
         file.lastWritten = system.process.wallTime
         disk.countOperation()
-        if disk.isFull { throw system.noSpace("pwrite", path) }
+        if lacksSpace { throw system.noSpace("pwrite", path) }
         try check("pwrite")
     }
 

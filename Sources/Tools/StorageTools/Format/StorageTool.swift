@@ -16,7 +16,7 @@ package enum StorageTool: Tool {
     package static let summary =
         "Format or inspect the log directories of a node, or recover the quorum."
     package static let synopsis =
-        "(info | format | version-mapping | feature-dependencies | random-uuid | recover-quorum)"
+        "(info | format | version-mapping | feature-dependencies | random-uuid | recover-quorum | accept-loss)"
     package static let maxPositionals = 1
     package static let lastValueWins = true
     package static let helpExitCode: Int32 = ExitCode.success
@@ -46,7 +46,9 @@ package enum StorageTool: Tool {
             Flag(
                 "add-scram", .values("mechanism=[name=...,password=...]"),
                 "A SCRAM credential to add to the initial metadata. Repeatable.", letter: "S"),
-        ] + RecoverQuorumCommand.flags
+            Flag("yes", "With recover-quorum or accept-loss: confirm the change.").restricted(
+                to: "recover-quorum", "accept-loss"),
+        ] + RecoverQuorumCommand.flags + AcceptLossCommand.flags
 
     package static func run(
         _ arguments: Arguments, on host: ToolContext
@@ -65,6 +67,10 @@ package enum StorageTool: Tool {
             let node = try nodeConfiguration(arguments, host)
             return try await RecoverQuorumCommand(node: node, arguments: arguments, host: host)
                 .run()
+        case "accept-loss":
+            return try AcceptLossCommand(
+                node: try nodeConfiguration(arguments, host), arguments: arguments, host: host
+            ).run()
         case "version-mapping":
             for line in try FeatureLevels.versionMapping(arguments) { host.output.line(line) }
             return ExitCode.success

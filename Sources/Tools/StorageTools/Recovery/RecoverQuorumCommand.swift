@@ -15,7 +15,7 @@ struct RecoverQuorumCommand {
     /// The flags of the `storage` tool that only this command accepts.
     static let flags = [
         Flag("dry-run", "With recover-quorum: show what may be lost, and change nothing."),
-        Flag("yes", "With recover-quorum: do not ask for confirmation."),
+
         Flag("allow-data-loss", "With recover-quorum: accept a metadata log whose end is missing."),
         Flag(
             "allow-older-metadata",

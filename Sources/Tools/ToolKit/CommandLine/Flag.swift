@@ -77,10 +77,10 @@ extension Flag {
         return flag
     }
 
-    /// Returns this flag as a flag that only the given action accepts.
-    package func restricted(to action: String) -> Flag {
+    /// Returns this flag as a flag that only the given actions accept.
+    package func restricted(to actions: String...) -> Flag {
         var flag = self
-        flag.actions = [action]
+        flag.actions = actions
         return flag
     }
 

@@ -30,4 +30,10 @@ public struct RangeDigest: Hashable, Sendable {
     public let digest: BatchDigest
     /// True if the range has a record at every offset, which means that compaction has removed none.
     public let hasAllRecords: Bool
+
+    public init(end: Offset, digest: BatchDigest, hasAllRecords: Bool) {
+        self.end = end
+        self.digest = digest
+        self.hasAllRecords = hasAllRecords
+    }
 }

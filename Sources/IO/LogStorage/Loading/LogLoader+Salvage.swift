@@ -1,0 +1,189 @@
+internal import Bytes
+internal import Model
+internal import Ports
+internal import ProducerState
+internal import Records
+
+/// The steps of recovery that change or remove batches. Each step first copies the old bytes to the set-aside store.
+extension LogLoader {
+    // MARK: Cutting the log
+
+    /// Ends the log at `point`, which is in the active segment, and removes the `later` segments.
+    func cutLog(
+        at point: LogPoint, removing later: [Segment], isLoss: Bool, _ evidence: RecoveryEvidence
+    ) throws(LogError) {
+        let segment = log.active
+        let search = try segment.isOnDisk ? Self.search(in: segment) : nil
+        var end = try search?.firstValidBatch(from: point.position).flatMap {
+            position throws(LogError) in
+            try search?.chain(from: position).nextOffset
+        }
+        var moved: [Segment] = []
+        for segment in later where segment.isOnDisk {
+            defer { segment.release() }
+            let search = try Self.search(in: segment)
+            guard search.end > 0 else { continue }
+            moved.append(segment)
+            end = try search.chain(from: 0).nextOffset ?? segment.baseOffset
+        }
+        let removed = point.position..<max(point.position, search?.end ?? 0)
+        // The remains of a torn write are not kept if they contain no valid batch.
+        if end != nil || isLoss {
+            // The offsets of a corrupt batch are unreliable, so the copy must not take the name of a later segment.
+            let first = max(
+                point.segment,
+                min(point.offset, moved.first.map { $0.baseOffset - 1 } ?? point.offset))
+            let tail = log.tail(
+                first..<max(first, end ?? first), copying: removed, of: segment, moving: moved)
+            let wasCommitted = isLoss || point.offset < evidence.highWatermark
+            let destination = try setAside(tail, wasCommitted ? .committed : .possiblyCommitted)
+            for segment in moved.reversed() { try log.moveLogFile(of: segment, to: destination) }
+            if !moved.isEmpty { try log.syncDestination(destination) }
+        }
+        for segment in later.reversed() { try log.removeFiles(of: segment) }
+        if !later.isEmpty { try log.syncDirectory() }
+        try segment.truncate(to: point)
+        log.recoveryReport.wasRecovered = true
+        log.recoveryReport.truncatedBytes += removed.count
+        log.recoveryReport.segmentsRemoved += later.count(where: \.isOnDisk)
+    }
+
+    /// Removes the invalid bytes after the last batch of a sealed segment.
+    func removeRemainder(of segment: Segment) throws(LogError) {
+        let search = try Self.search(in: segment)
+        try keepForDiagnosis(segment.size..<search.end, of: segment, at: segment.recordsEnd)
+        try segment.truncateFile(to: segment.size)
+        try syncing { () throws(FileError) in try search.file.sync() }
+    }
+
+    private static func search(in segment: Segment) throws(LogError) -> BatchSearch {
+        let file = try segment.file()
+        return BatchSearch(file: file, end: Int(try file.sizeOnDisk()))
+    }
+
+    // MARK: Logs without another replica
+
+    /// Corrects the headers whose original bytes the CRC or the manifest proves. Returns true if a file has changed.
+    func correctHeaders(_ examined: [Examined]) throws(LogError) -> Bool {
+        guard mayCorrect, policy == .keepAll else { return false }
+        for item in examined where !item.corrections.isEmpty {
+            defer { item.segment.release() }
+            for (patch, offset) in item.corrections {
+                try keepForDiagnosis(patch.batch, of: item.segment, at: offset)
+                try patch.write(to: try item.segment.file())
+                log.recoveryReport.repairedHeaders.append(offset)
+            }
+        }
+        return examined.contains { !$0.corrections.isEmpty }
+    }
+
+    /// Replaces corrupt batches with batches without records, so that the later records stay readable. Returns true if
+    /// a file has changed.
+    func skipCorruptBatches() throws(LogError) -> Bool {
+        guard mayCorrect, policy == .keepAll, let salvage else { return false }
+        var replacements:
+            [(segment: Segment, parts: [(damage: SegmentDamage, batches: [SharedBytes])])] = []
+        for segment in log.segments {
+            var parts: [(damage: SegmentDamage, batches: [SharedBytes])] = []
+            for damage in segment.damage where damage.end.offset > log.logStartOffset {
+                guard let batches = try substitutes(for: damage, in: segment) else { continue }
+                parts.append((damage, batches.map(\.bytes)))
+            }
+            if !parts.isEmpty { replacements.append((segment, parts)) }
+        }
+        for (segment, parts) in replacements {
+            for (damage, _) in parts {
+                try setAside(
+                    log.tail(damage.offsets, copying: damage.bytes, of: segment, moving: []),
+                    .committed)
+                log.recoveryReport.skippedOffsets.append(damage.offsets)
+            }
+            if !salvage.acceptsLoss { try log.markUnreliable(from: parts[0].damage.start.offset) }
+            try replace(parts, in: segment)
+        }
+        return !replacements.isEmpty
+    }
+
+    /// Returns the batches that take the place of `damage`, or nil if only an operator may accept this loss.
+    private func substitutes(for damage: SegmentDamage, in segment: Segment) throws(LogError)
+        -> [RecordBatchView]?
+    {
+        let search = try Self.search(in: segment)
+        let producers = try log.producerState(before: damage, now: now)
+        let header = try search.header(at: damage.start.position)
+        // Without its marker, an aborted transaction could be read as committed.
+        let isDataBatch = header?.sizeInBytes == damage.bytes.count && header?.isControl == false
+        let undecided = isDataBatch ? [] : Array(producers.open)
+        if salvage?.acceptsLoss != true {
+            guard undecided.isEmpty, damage.end.offset > history.recoveryPoint,
+                try search.validHeader(at: damage.start.position) == nil
+            else { return nil }
+        }
+        return try RecordBatchBuilder.substitutes(
+            for: damage.offsets, aborting: undecided, of: producers, epochs: log.epochs,
+            timestamp: max(segment.maxTimestamp, Timestamp(0)))
+    }
+
+    /// Atomically replaces the segment file with a copy in which other batches take the place of the damage.
+    private func replace(
+        _ parts: [(damage: SegmentDamage, batches: [SharedBytes])], in segment: Segment
+    ) throws(LogError) {
+        let (source, path) = (try segment.file(), segment.path(.log))
+        let temporary = path + SegmentRewriter.cleanedSuffix
+        let target = try onDisk { () throws(FileError) in try fileSystem.open(temporary, .replace) }
+        defer { target.close() }
+        var (read, written) = (0, Int64(0))
+        for (bytes, batches) in parts.map({ ($0.damage.bytes, $0.batches) }) + [
+            (segment.size..<segment.size, [])
+        ] {
+            func write(_ bytes: SharedBytes) throws(LogError) {
+                try onDisk { () throws(FileError) in try target.write([bytes], at: written) }
+                written += Int64(bytes.count)
+            }
+            for start in stride(from: read, to: bytes.lowerBound, by: LogLimits.scanWindow) {
+                let count = min(LogLimits.scanWindow, bytes.lowerBound - start)
+                try write(try source.readExactly(at: Int64(start), count: count))
+            }
+            for batch in batches { try write(batch) }
+            read = bytes.upperBound
+        }
+        try syncing { () throws(FileError) in try target.sync() }
+        try local.manifest.beginSwap(of: segment.offsets)
+        // The positions in the offset index are about to change.
+        try log.removeIfPresent(segment.path(.offsetIndex))
+        try syncing { () throws(FileError) in try fileSystem.rename(temporary, to: path) }
+        try log.syncDirectory()
+    }
+
+    // MARK: Setting bytes aside
+
+    /// Sets aside a copy of the damaged `bytes` of the batch at `offset`.
+    private func keepForDiagnosis(_ bytes: Range<Int>, of segment: Segment, at offset: Offset)
+        throws(LogError)
+    {
+        do throws(LogError) {
+            try setAside(
+                log.tail(offset..<offset, copying: bytes, of: segment, moving: []), .noLoss)
+        } catch {
+            // The copy is only for diagnosis, so a full disk must not prevent the repair.
+            guard error.isNoSpace else { throw error }
+        }
+    }
+
+    /// Creates a durable entry for `tail`, and returns the directory of its segment files.
+    @discardableResult
+    private func setAside(_ tail: LogTail?, _ impact: SetAsideImpact) throws(LogError) -> String? {
+        guard let tail, let salvage else { return nil }
+        // Logs are recovered in parallel with the same time, so the id includes a hash of the partition's name.
+        let name = SharedBytes(utf8: log.partition.description)
+        var entry = SetAsideEntry(
+            .corruption, of: log.partition, topicID: log.topicID, offsets: tail.offsets, at: now,
+            uniqueID: UInt64(name.crc32c(0..<name.count)) << 32
+                | UInt64(log.recoveryReport.setAside.count))
+        entry.impact = impact
+        let task = SetAsideCopyTask(tail, as: entry, in: salvage.store)
+        try onDisk { () throws(FileError) in try task.run() }
+        log.recoveryReport.setAside.append(entry)
+        return task.destination
+    }
+}

@@ -1,0 +1,184 @@
+internal import Model
+internal import Ports
+internal import ProducerState
+internal import Records
+
+/// The last part of loading: the state that is derived from the remaining segments.
+extension LogLoader {
+    func restoreState(
+        _ examined: [Examined], _ evidence: RecoveryEvidence, recoveryPoint: Offset,
+        _ legacy: LegacyMarkers
+    ) throws(LogError) {
+        // The tail consists of the last segments, as far as the loader has read them without an interruption.
+        let tail = examined.reversed().prefix { $0.scannedFrom != nil }
+        let tailStart = min(tail.last?.scannedFrom ?? log.logEndOffset, log.logEndOffset)
+        let checkpointed = try restoreEpochs(
+            from: tail.isEmpty ? nil : tailStart, recoveryPoint: recoveryPoint)
+        if log.recoveryReport.wasRecovered {
+            let listedEnd =
+                evidence.manifest?.spans.last { $0.kind != .unverified }?.end.offset ?? .zero
+            log.unconfirmedEpochs = log.epochEntries.filter { entry in
+                entry.startOffset >= listedEnd
+                    && !checkpointed.entries.contains { $0.epoch == entry.epoch }
+            }
+        }
+        log.logStartOffset = max(evidence.startOffset, local.segments[0].baseOffset)
+        guard log.logStartOffset <= log.logEndOffset else {
+            // All remaining records count as deleted.
+            return try log.truncateFully(andStartAt: log.logStartOffset, now: now)
+        }
+        try restoreOffsets(evidence, recoveryPoint: recoveryPoint)
+        try restoreProducers(examined, from: tailStart, evidence, legacy)
+        try storeManifest(replacing: evidence.manifest)
+    }
+
+    // MARK: Leader epochs
+
+    /// Loads the leader epoch checkpoint, and returns its contents. Rebuilds the epochs from `tailStart` on, or all
+    /// epochs if the file is missing or corrupt.
+    private func restoreEpochs(from tailStart: Offset?, recoveryPoint: Offset) throws(LogError)
+        -> LeaderEpochCache
+    {
+        var stored: LeaderEpochCache?
+        do throws(LogError) {
+            stored = try LeaderEpochFile(in: log.directory, on: fileSystem).read().map {
+                LeaderEpochCache($0)
+            }
+        } catch .corruptFile(let path, _) {
+            log.recoveryReport.repairedFiles.append(path)
+        } catch {
+            throw error
+        }
+        log.epochs = stored ?? LeaderEpochCache()
+        let before = log.epochs
+        if let start = stored == nil ? .zero : tailStart {
+            log.epochs.truncateEnd(at: start)
+            for segment in local.segments[local.segmentIndex(for: start)...] {
+                // Only the checkpoint knows the epochs that start among missing records.
+                for entry in before.entries
+                where segment.isMissing && segment.offsets.contains(entry.startOffset)
+                    && entry.startOffset < recoveryPoint
+                {
+                    log.epochs.assign(entry.epoch, at: entry.startOffset)
+                }
+                try segment.withTemporarilyOpenFiles { () throws(LogError) in
+                    try assignEpochs(of: segment, from: start)
+                }
+            }
+        }
+        log.epochs.truncateEnd(at: log.logEndOffset)
+        if log.epochs != before { log.flushState.epochsChanged += 1 }
+        return before
+    }
+
+    private func assignEpochs(of segment: Segment, from start: Offset) throws(LogError) {
+        var position = 0
+        while let span = segment.spans.span(at: position) {
+            position = span.end.position
+            guard span.end.offset > start else { continue }
+            if let epoch = span.epoch {
+                if log.latestEpoch != epoch { log.epochs.assign(epoch, at: span.start.offset) }
+                continue
+            }
+            let first = max(span.start.position, try segment.position(of: start))
+            try segment.forEachHeader(in: first..<max(first, span.end.position)) { header, _ in
+                log.epochs.assign(header.partitionLeaderEpoch, at: header.baseOffset)
+            }
+        }
+    }
+
+    // MARK: Offsets
+
+    private func restoreOffsets(_ evidence: RecoveryEvidence, recoveryPoint: Offset)
+        throws(LogError)
+    {
+        let end = log.logEndOffset
+        if log.isTiered || log.configuration.adoptsRemoteSegments,
+            evidence.startOffset < log.logStartOffset
+        {
+            log.remoteStartOffset = evidence.startOffset
+            local.manifest.edit { $0.isTiered = true }
+        }
+        if log.epochs.truncateStart(at: log.earliestOffset) { log.flushState.epochsChanged += 1 }
+        log.cleanedUpTo = min(log.cleanedUpTo, end)
+        (log.durableOffset, log.recoveryPoint) = (end, end)
+        guard log.recoveryReport.wasRecovered else { return log.limitGapsToLogEnd() }
+        // A killed process may have left all of its changes since the last checkpoint in the page cache.
+        log.durableOffset = min(max(recoveryPoint, log.size == 0 ? .zero : log.logStartOffset), end)
+        log.recoveryPoint = log.durableOffset
+        log.flushState.isTruncationUnsynced = true
+        log.flushState.directoryChanges += 1
+        log.flushState.parentChanges += 1
+        for segment in local.segments.dropLast()
+        where segment.nextOffset > log.durableOffset && segment.isOnDisk {
+            try log.addToNextFlush([try segment.file()], of: segment)
+        }
+        // The first flush syncs the active segment through its descriptor.
+        if log.active.isOnDisk { _ = try log.active.file() }
+        if recoveryPoint == .zero, case .present(hasMetadata: true) = log.state {
+            log.flushState.isTopicIDUnsynced = true
+        }
+    }
+
+    // MARK: Producers and transaction indexes
+
+    private func restoreProducers(
+        _ examined: [Examined], from tailStart: Offset, _ evidence: RecoveryEvidence,
+        _ legacy: LegacyMarkers
+    ) throws(LogError) {
+        guard log.configuration.tracksProducers else { return }
+        let findings = Dictionary(
+            uniqueKeysWithValues: examined.map { ($0.segment.baseOffset, $0) })
+        // The replay must not cross missing records. A scan removes the index entries of the batches that it reads, and
+        // the replay restores only the entries from its start on.
+        let replayStart = max(
+            tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero)
+        try log.rebuildTransactionIndexes(now: now) { segment in
+            findings[segment.baseOffset]?.scannedFrom ?? replayStart < replayStart
+                || evidence.manifest?.head.swapRange?.contains(segment.baseOffset) == true
+        }
+        try log.loadProducers(upTo: replayStart, now: now)
+        try log.checkStartSnapshot(now: now)
+        try log.rebuildTransactionIndexes(now: now) { segment throws(LogError) in
+            let entries = try segment.transactionIndex.transactions()
+            guard let claims = findings[segment.baseOffset]?.task.claims, claims.end.position > 0
+            else {
+                return entries.count < legacy.abortedCount(inSegmentAt: segment.baseOffset)
+            }
+            let claimed = entries.prefix { $0.lastOffset < claims.end.offset }
+            return LogSpan.digest(of: claimed) != claims.abortedDigest && !log.lacksProducerState
+        }
+        for segment in local.segments where segment.isOnDisk {
+            if segment.damage.isEmpty {
+                segment.spans.setAborted(try segment.transactionIndex.transactions())
+            }
+            if segment !== log.active, let file = try segment.transactionIndex.write() {
+                log.flushState.addUnsyncedForCheckpoint(file)
+            }
+        }
+        try log.findUndecidedOffsets(now: now)
+        try log.refetchIfTransactionsAreUnknown(snapshotLimit: replayStart)
+    }
+
+    // MARK: The manifest
+
+    /// Writes the manifest of the recovered log, as far as the disk has space for it.
+    private func storeManifest(replacing stored: LogManifest?) throws(LogError) {
+        if local.syncedSpan.end == log.active.spans.end { local.syncedSpan = log.active.spans.last }
+        if let stored {
+            let listed = local.spans(after: nil, before: log.active.spans.end)
+            if stored.head.swapRange != nil
+                || !listed.starts(with: stored.body[stored.head.body.claimed])
+            {
+                local.spansChanged()
+            }
+        }
+        try local.storeManifestIfPossible(by: .nextCheckpoint)
+        guard !local.legacyMarkers.isEmpty else { return }
+        try log.complete(log.prepareFlush())
+        guard try local.storeManifestIfPossible(by: .now) != nil,
+            local.manifest.head.syncedPoint == log.active.spans.end
+        else { return }
+        try local.removeLegacyMarkers()
+    }
+}

@@ -1,0 +1,238 @@
+internal import Model
+internal import Ports
+internal import ProducerState
+internal import Records
+
+/// The procedure that opens an existing log (Kafka's `LogLoader`).
+///
+///     read the manifest ─▶ finish interrupted operations ─▶ examine the segments ─▶ plan ─▶ execute the plan
+///         ─▶ restore the offsets, the leader epochs and the producer state
+///
+/// The `RecoveryPlanner` makes all decisions. No batch is changed or removed before it has returned its plan.
+struct LogLoader {
+    let log: PartitionLog
+    let history: LogCheckpointState
+    let salvage: SalvagePolicy?
+    let now: Timestamp
+    /// Receives the number of segments that remain to be examined.
+    let progress: ((Int) -> Void)?
+    /// The offset from which all batches are read, even if the planner trusts them.
+    var rescanOffset: Offset?
+    /// True if the loader may correct batches. The log must then be loaded again.
+    var mayCorrect = true
+
+    var fileSystem: any FileSystem { log.fileSystem }
+    var local: LocalLog { log.local }
+
+    /// The findings about one segment.
+    struct Examined {
+        let segment: Segment
+        let task: SegmentExamination
+        var scan: SegmentScan
+        /// The offset at which the loader began to read the batches, or nil if it has trusted them.
+        var scannedFrom: Offset?
+        var corrections: [(patch: BatchHeaderRepair.Patch, offset: Offset)] = []
+    }
+
+    /// Loads the log from the files with these `names`. Returns nil on success. Returns the value for `rescanOffset` if
+    /// the loader has corrected batches, so that a new `PartitionLog` must be loaded.
+    func load(_ names: [String]) throws(LogError) -> Offset? {
+        let legacy = LegacyMarkers(history.wasUsedByKafka ? [] : names)
+        local.legacyMarkers = LegacyMarkers(names).names
+        let contents = try local.manifest.load(
+            syncingBy: history.wasCleanShutdown ? .nextCheckpoint : .nextFlush)
+        log.recoveryReport.manifestDamage = contents.damage ?? log.recoveryReport.manifestDamage
+        if contents.manifest == nil { local.manifest.edit(legacy.convert) }
+        let files = try removeLeftoverFiles(names)
+        log.snapshots = files.filter { $0.kind == .producerSnapshot }.map(\.offset).sorted()
+        let evidence = try evidence(contents.manifest, files, legacy)
+        let planner = RecoveryPlanner(evidence)
+        var examined: [Examined] = []
+        for task in planner.examinations {
+            progress?(planner.examinations.count - examined.count)
+            let hasIndex = files.contains(SegmentFileName(task.baseOffset, .transactionIndex))
+            examined.append(try examine(task, hasTransactionIndex: hasIndex))
+        }
+        let firstScanned = examined.compactMap(\.scannedFrom).min()
+        if try correctHeaders(examined) { return firstScanned }
+        let plan = planner.plan(examined.map(\.scan))
+        log.recoveryReport.branches.formUnion(plan.branches)
+        try execute(plan, &examined, evidence)
+        try restoreState(examined, evidence, recoveryPoint: planner.recoveryPoint, legacy)
+        if try skipCorruptBatches() { return firstScanned ?? .zero }
+        return nil
+    }
+
+    private func evidence(
+        _ manifest: LogManifest?, _ files: Set<SegmentFileName>, _ legacy: LegacyMarkers
+    ) throws(LogError) -> RecoveryEvidence {
+        var sizes: [RecoveryEvidence.SegmentFile] = []
+        for name in files.filter({ $0.kind == .log }).sorted(by: { $0.offset < $1.offset }) {
+            let path = PathName.join(log.directory, name.description)
+            let size = try onDisk { () throws(FileError) in try fileSystem.open(path, .read).size()
+            }
+            sizes.append(RecoveryEvidence.SegmentFile(baseOffset: name.offset, size: Int(size)))
+        }
+        let head = local.manifest.head
+        var evidence = RecoveryEvidence(manifest: manifest, files: sizes)
+        evidence.policy = policy
+        evidence.wasCleanShutdown = history.wasCleanShutdown
+        evidence.recoveryPoint =
+            manifest == nil && head.isRecoveryPointStale ? .zero : history.recoveryPoint
+        evidence.highWatermark = head.isRecoveryPointStale ? .zero : salvage?.highWatermark ?? .zero
+        // A truncation may have lowered the start offset since the checkpoint.
+        let isCheckpointValid = manifest == nil || !head.isRecoveryPointStale
+        evidence.startOffset = max(
+            head.startOffset, isCheckpointValid ? history.logStartOffset : .zero)
+        evidence.markedSegments = legacy.syncedSegments
+        evidence.recordedGaps = legacy.gaps
+        evidence.durableEnd = max(history.durableEnd, legacy.syncedSegments?.upperBound ?? .zero)
+        return evidence
+    }
+
+    var policy: RecoveryEvidence.DamagePolicy {
+        if log.partition == .metadata || log.configuration.isOnlyCopy { return .endAtAnyDamage }
+        guard let salvage else { return .keep }
+        guard salvage.repairsSegments else { return .endAtCorruption }
+        return local.manifest.head.hasOtherReplicas && !salvage.acceptsLoss ? .keep : .keepAll
+    }
+
+    // MARK: Examining the segments
+
+    private func examine(_ task: SegmentExamination, hasTransactionIndex: Bool) throws(LogError)
+        -> Examined
+    {
+        let segment = Segment(
+            at: task.baseOffset, in: log.directory, on: fileSystem, isOnDisk: task.fileSize != nil,
+            hasTransactionIndex: hasTransactionIndex, now: now)
+        defer { segment.release() }
+        var result = Examined(segment: segment, task: task, scan: SegmentScan(end: segment.end))
+        guard segment.isOnDisk else {
+            if !task.isTrusted {
+                (log.recoveryReport.wasRecovered, result.scannedFrom) = (true, task.baseOffset)
+            }
+            return result
+        }
+        var start = task.scanStart
+        if let rescanOffset, rescanOffset < task.nextSegment ?? Offset(.max) {
+            start = min(start, rescanOffset)
+        } else if task.isTrusted {
+            if try openWithoutScan(segment, task) {
+                result.scan.end = segment.spans.end
+                return result
+            }
+            start = segment.baseOffset
+        }
+        log.recoveryReport.wasRecovered = true
+        var scanner = try LogScanner(
+            segment, task, fileSize: try segment.resume(at: start),
+            indexInterval: log.configuration.indexIntervalBytes)
+        result.scannedFrom = segment.nextOffset
+        result.scan = try scanner.run()
+        result.corrections = scanner.corrections
+        segment.damage = result.scan.damage
+        log.recoveryReport.firstCorruption =
+            log.recoveryReport.firstCorruption ?? scanner.firstFault
+        return result
+    }
+
+    /// Opens a segment whose batches need not be read. Returns false if its files are inconsistent and need a scan.
+    private func openWithoutScan(_ segment: Segment, _ task: SegmentExamination) throws(LogError)
+        -> Bool
+    {
+        let isClaimed = task.claims.end.position > 0
+        if let next = task.nextSegment {
+            try segment.openSealed(nextOffset: next, log.configuration)
+            if isClaimed {
+                segment.recordsEnd = task.claims.end.offset
+            } else if segment.recordsEnd < next {
+                // A segment that ends in corrupt bytes is left to the scrubber.
+                let end = try segment.findRecordsEnd()
+                guard end?.position ?? segment.size == segment.size else { return false }
+                segment.recordsEnd = end?.offset ?? next
+            }
+        } else {
+            // A clean shutdown checkpoints the log end offset. A higher end may come from a corrupt base offset.
+            let limit = history.recoveryPoint == .zero ? Offset(.max) : history.recoveryPoint
+            guard try segment.openLast(),
+                isClaimed
+                    ? segment.end == task.claims.end
+                    : segment.size == 0 || segment.nextOffset <= limit
+            else { return false }
+        }
+        segment.spans = task.claims
+        segment.spans.appendUnverified(upTo: segment.end)
+        return true
+    }
+
+    // MARK: Executing the plan
+
+    private func execute(
+        _ plan: RecoveryPlan, _ examined: inout [Examined], _ evidence: RecoveryEvidence
+    ) throws(LogError) {
+        if log.configuration.isOnlyCopy, let loss = plan.loss { try refuse(plan, loss, examined) }
+        let empty = Segment(
+            at: plan.cut?.segment ?? evidence.startOffset, in: log.directory, on: fileSystem,
+            isOnDisk: false, now: now)
+        let later = examined.map(\.segment).filter {
+            $0.baseOffset > plan.cut?.segment ?? Offset(.max)
+        }
+        examined.removeLast(later.count)
+        local.segments = examined.isEmpty ? [empty] : examined.map(\.segment)
+        for (item, next) in zip(examined, examined.dropFirst()) {
+            let segment = item.segment
+            if plan.trims.contains(item.scan.end) { try removeRemainder(of: segment) }
+            if item.scannedFrom != nil { try log.addToNextFlush(try segment.seal(), of: segment) }
+            segment.nextOffset = next.segment.baseOffset
+        }
+        for offsets in plan.missing { try log.insertPlaceholder(for: offsets, now: now) }
+        if let cut = plan.cut { log.active.spans = try log.active.spans(upTo: cut) }
+        restoreClaims(evidence, plan)
+        // The loss must be durable before the cut removes its evidence.
+        if plan.loss != nil { try local.storeWithdrawal(by: .now) }
+        if let cut = plan.cut {
+            try cutLog(at: cut, removing: later, isLoss: plan.loss != nil, evidence)
+        }
+    }
+
+    /// Throws the error for a log that has lost records and has no other copy. The segments stay unchanged.
+    private func refuse(_ plan: RecoveryPlan, _ loss: ReplicaHealth.Loss, _ examined: [Examined])
+        throws(LogError)
+    {
+        let end = plan.cut ?? examined.last?.scan.end ?? LogPoint(startOf: .zero)
+        let later = examined.count {
+            $0.segment.baseOffset > end.segment && $0.task.fileSize ?? 0 > 0
+        }
+        guard let last = examined.last(where: { $0.segment.baseOffset == end.segment }),
+            later > 0 || last.task.fileSize ?? 0 > end.position
+        else { throw .missingRecords(end.offset..<max(loss.provenEnd, end.offset.next)) }
+        throw .midLogCorruption(
+            MidLogCorruption(
+                path: last.segment.path(.log), position: end.position, newerSegments: later))
+    }
+
+    /// Sets the synced point and the loss in memory, once the remaining segments are known.
+    private func restoreClaims(_ evidence: RecoveryEvidence, _ plan: RecoveryPlan) {
+        let (stored, end) = (evidence.manifest, log.active.spans.end)
+        log.loss = plan.loss?.merged(with: local.manifest.head.loss) ?? local.manifest.head.loss
+        local.manifest.edit { head in
+            head.startOffset = evidence.startOffset
+            if stored == nil { head.unlistedEnd = end.offset }
+            if end.offset < history.recoveryPoint { head.isRecoveryPointStale = true }
+            if plan.loss != nil { head.generation += 1 }
+        }
+        guard let stored, let synced = stored.head.recentSpans.last else {
+            let first = LogSpan(emptyAt: local.segments[0].baseOffset)
+            local.syncedSpan = log.recoveryReport.wasRecovered ? first : log.active.spans.last
+            return
+        }
+        local.syncedSpan = synced
+        let segment = local.segments[local.segmentIndex(for: synced.end.segment)]
+        if segment.baseOffset != synced.end.segment || segment.spans.end.precedes(synced.end)
+            || stored.head.swapRange?.contains(synced.end.segment) == true
+        {
+            let next = local.segments.first { $0.baseOffset > synced.end.segment }
+            local.syncedSpan = next.map { LogSpan(emptyAt: $0.baseOffset) } ?? log.active.spans.last
+        }
+    }
+}

@@ -1,0 +1,244 @@
+internal import Bytes
+internal import Model
+internal import Ports
+internal import Records
+
+/// The verification of one segment during recovery. The scanner reads each batch, rebuilds the index entries and the
+/// spans, and describes what it finds. It never changes the segment file: the `RecoveryPlanner` decides what follows.
+struct LogScanner {
+    private typealias Field = RecordBatchHeader.FieldOffset
+    private static let sectorBytes = 512
+
+    private let segment: Segment
+    private let task: SegmentExamination
+    private let search: BatchSearch
+    private let indexInterval: Int
+    /// The leader epoch of the preceding batch, if it is known.
+    private var epoch = LeaderEpoch.none
+
+    /// The header corrections that the CRC or the manifest proves, and the offsets of their batches.
+    private(set) var corrections: [(patch: BatchHeaderRepair.Patch, offset: Offset)] = []
+    /// A description of the first invalid batch.
+    private(set) var firstFault: String?
+
+    /// Creates a scanner that starts where `Segment.resume` has positioned the segment.
+    init(_ segment: Segment, _ task: SegmentExamination, fileSize: Int, indexInterval: Int)
+        throws(LogError)
+    {
+        self.segment = segment
+        self.task = task
+        self.indexInterval = indexInterval
+        search = BatchSearch(file: try segment.file(), end: fileSize)
+    }
+
+    /// The point at which the scan continues.
+    private var point: LogPoint { segment.end }
+
+    mutating func run() throws(LogError) -> SegmentScan {
+        segment.spans = task.claims
+        segment.spans.appendUnverified(upTo: point)
+        var scan = SegmentScan(end: point)
+        while point.position < search.end {
+            try readValidBatches()
+            guard point.position < search.end else { break }
+            let start = point
+            switch try assessFault() {
+            case .damage(let end):
+                scan.damage.append(SegmentDamage(from: start, to: end))
+                segment.skipDamage(upTo: end)
+                continue
+            case .remainder(let remainder): scan.remainder = remainder
+            }
+            break
+        }
+        // The file may be shorter than its claims.
+        segment.spans.truncate(to: point, removedDigest: nil)
+        scan.end = point
+        return scan
+    }
+
+    // MARK: Valid batches
+
+    private mutating func readValidBatches() throws(LogError) {
+        let begin = Int64(point.position)
+        defer { search.file.markVerified(begin..<Int64(point.position)) }
+        var scanner = BatchScanner(
+            search.file, from: point.position, to: search.end, window: LogLimits.scanWindow)
+        while let header = try scanner.header(), try scanner.batch(header).isCRCValid(),
+            try isInPlace(header)
+        {
+            if point.position >= segment.spans.end.position { segment.spans.append(header) }
+            segment.updateIndexes(for: header, indexInterval)
+            segment.writeIndexes()
+            epoch = header.partitionLeaderEpoch
+            scanner.skip(header)
+        }
+    }
+
+    /// Returns true if a batch with a valid CRC has the base offset and the leader epoch that its place requires.
+    private func isInPlace(_ header: RecordBatchHeader) throws(LogError) -> Bool {
+        guard header.baseOffset >= point.offset, isWithinSegment(header.nextOffset) else {
+            return false
+        }
+        let claim = task.claims.span(at: point.position)
+        if let claim {
+            guard claim.permits(header, at: point), try !startsWrongSpan(claim) else {
+                return false
+            }
+            if claim.epoch != nil { return true }
+        }
+        guard header.partitionLeaderEpoch >= epoch else { return false }
+        guard header.baseOffset > point.offset else { return true }
+        // A raised base offset looks like a gap, but then the batch overlaps its successor.
+        let following = try search.validHeader(at: point.position + header.sizeInBytes)
+        return (claim != nil || header.nextOffset <= task.gapEnd)
+            && header.nextOffset <= following?.baseOffset ?? header.nextOffset
+    }
+
+    private func isWithinSegment(_ end: Offset) -> Bool {
+        end <= task.nextSegment ?? end && end - segment.baseOffset <= Int64(Int32.max) + 1
+    }
+
+    private func startsWrongSpan(_ claim: LocatedSpan) throws(LogError) -> Bool {
+        guard claim.start.position == point.position else { return false }
+        return try claim.hasWrongDigest(in: search.file)
+    }
+
+    // MARK: Invalid batches
+
+    private enum Fault {
+        /// The valid batches or the known offsets continue at this point.
+        case damage(upTo: LogPoint)
+        /// The segment ends here.
+        case remainder(SegmentScan.Remainder)
+    }
+
+    private mutating func assessFault() throws(LogError) -> Fault {
+        let claim = task.claims.span(at: point.position)
+        firstFault = firstFault ?? "invalid batch at byte \(point.position) of \(search.file.path)"
+        if let claim, try startsWrongSpan(claim) { return .damage(upTo: claim.end) }
+        if let header = try search.validHeader(at: point.position) {
+            return try assessMisplaced(header, claim)
+        }
+        if claim?.epoch == nil, claim?.digest == nil {
+            try LegacyMessageDetector.rejectIfPresent(in: search.file, at: point.position)
+        }
+        return try assessInvalidBytes(claim)
+    }
+
+    /// Returns the end of damage at a position and an offset, or nil if these values contradict the segment or `claim`.
+    private func damage(upTo position: Int, _ offset: Offset, _ claim: LocatedSpan?) -> Fault? {
+        guard offset > point.offset, isWithinSegment(offset),
+            position <= claim?.end.position ?? position,
+            offset <= claim?.end.offset ?? offset
+        else { return nil }
+        return .damage(
+            upTo: LogPoint(segment: segment.baseOffset, position: position, offset: offset))
+    }
+
+    /// Returns the damage that extends to the end of `claim`, or nil if the file is shorter.
+    private func damage(upToEndOf claim: LocatedSpan?) -> Fault? {
+        guard let claim, claim.end.position <= search.end else { return nil }
+        return damage(upTo: claim.end.position, claim.end.offset, claim)
+    }
+
+    /// Assesses a batch whose CRC is valid, so that only its base offset or its leader epoch can be wrong.
+    private mutating func assessMisplaced(
+        _ header: RecordBatchHeader, _ claim: LocatedSpan?
+    ) throws(LogError) -> Fault {
+        let end = point.position + header.sizeInBytes
+        let following = try search.validHeader(at: end)
+        let consecutiveEnd = point.offset + Int64(header.lastOffsetDelta) + 1
+        let followingOffset = following?.baseOffset ?? (end == search.end ? task.nextSegment : nil)
+        var knownEpoch = claim?.epoch
+        if knownEpoch == nil, header.partitionLeaderEpoch < epoch {
+            // Several batches with a lower epoch are stale data from a truncation that a power failure has undone.
+            guard following?.partitionLeaderEpoch == epoch else {
+                return damage(upToEndOf: claim) ?? .remainder(.corrupt)
+            }
+            knownEpoch = epoch
+        }
+        let hasNoGap = claim?.epoch != nil || claim == nil && task.gapEnd == .zero
+        if hasNoGap || followingOffset == consecutiveEnd,
+            let fault = damage(upTo: end, consecutiveEnd, claim)
+        {
+            let bytes = point.position..<end
+            if header.baseOffset != point.offset {
+                correct(BatchHeaderRepair.Patch(bytes, at: Field.baseOffset, point.offset.rawValue))
+            } else if let knownEpoch {
+                correct(
+                    BatchHeaderRepair.Patch(
+                        bytes, at: Field.partitionLeaderEpoch, knownEpoch.rawValue))
+            }
+            return fault
+        }
+        // The manifest permits each gap before its batch is acknowledged.
+        if claim == nil, header.baseOffset > point.offset, header.nextOffset > task.gapEnd,
+            header.nextOffset <= followingOffset ?? header.nextOffset
+        {
+            return .remainder(.tornWrite)
+        }
+        return followingOffset.flatMap { damage(upTo: end, $0, claim) } ?? damage(upToEndOf: claim)
+            ?? .remainder(.corrupt)
+    }
+
+    private mutating func assessInvalidBytes(_ claim: LocatedSpan?) throws(LogError) -> Fault {
+        let repair = BatchHeaderRepair(
+            search: search, position: point.position, expectedOffset: point.offset)
+        let patch = try repair.patch()
+        if let patch { correct(patch) }
+        let claimed = BatchSearch(
+            file: search.file, end: min(search.end, claim?.end.position ?? .max))
+        let found = try claimed.nextBatch(
+            after: point.position, expected: point.offset, minEpoch: epoch)
+        let isTorn = try isTornWrite(repair, upTo: found?.position ?? search.end) && patch == nil
+        if isTorn, claim == nil, point.offset >= task.durableEnd { return .remainder(.tornWrite) }
+        if let found, let fault = damage(upTo: found.position, found.header.baseOffset, claim) {
+            return fault
+        }
+        if let fault = damage(upToEndOf: claim) { return fault }
+        // A corrupt batch that fills the rest of the file ends at the next segment, or where its own header says.
+        if claim == nil, let header = try search.header(at: point.position),
+            point.position + header.sizeInBytes == search.end
+        {
+            let counted = point.offset + Int64(max(header.recordCount, 0))
+            let isKnown = try repair.hasFlippedRecordBit() || header.nextOffset == counted
+            let end = task.nextSegment ?? (isKnown ? header.nextOffset : task.durableEnd)
+            let isPlausible =
+                isKnown || task.nextSegment != nil || end == counted || end == header.nextOffset
+            if isPlausible, let fault = damage(upTo: search.end, end, nil) { return fault }
+        }
+        return .remainder(isTorn ? .tornWrite : .corrupt)
+    }
+
+    private mutating func correct(_ patch: BatchHeaderRepair.Patch) {
+        corrections.append((patch, point.offset))
+    }
+
+    /// Returns true if a power failure can explain the invalid batch: the file ends within the batch, or the bytes up
+    /// to `end` include a part of a sector that was never written and therefore reads as zeros.
+    private func isTornWrite(_ repair: BatchHeaderRepair, upTo end: Int) throws(LogError) -> Bool {
+        let start = point.position
+        guard let header = try search.headerBytes(at: start) else { return true }
+        let length: Int32 = header.integer(at: Field.batchLength)
+        let batchEnd = start + Int(length) + RecordBatchHeader.lengthPrefix
+        if batchEnd > search.end, Offset(header.integer(at: 0)) >= point.offset,
+            header[Field.magic] == 2
+        {
+            return true
+        }
+        if try repair.hasFlippedRecordBit() { return false }
+        var position = start
+        while position < end {
+            let sectorEnd = min(end, (position / Self.sectorBytes + 1) * Self.sectorBytes)
+            let partEnd =
+                position > start && batchEnd > position ? min(batchEnd, sectorEnd) : sectorEnd
+            let count = min(partEnd - position, RecordBatchHeader.probeSize)
+            if try search.file.readExactly(at: Int64(position), count: count).isZero(from: 0) {
+                return true
+            }
+            position = sectorEnd
+        }
+        return false
+    }
+}

@@ -1,0 +1,21 @@
+public import Model
+
+/// The settings with which log recovery preserves the data that it finds corrupt.
+public struct SalvagePolicy: Sendable {
+    let store: SetAsideStore
+    let highWatermark: Offset
+    let repairsSegments: Bool
+    /// True if an operator accepts the loss of all corrupt batches. Recovery then reads the whole log, and replaces the
+    /// batches that it cannot correct with batches without records.
+    public var acceptsLoss = false
+
+    /// - Parameters:
+    ///   - store: receives every byte that recovery removes or changes, except for the remains of a torn write.
+    ///   - highWatermark: the checkpointed high watermark.
+    ///   - repairsSegments: true if the log continues after a corrupt batch. Otherwise the log ends there.
+    public init(store: SetAsideStore, highWatermark: Offset = .zero, repairsSegments: Bool) {
+        self.store = store
+        self.highWatermark = highWatermark
+        self.repairsSegments = repairsSegments
+    }
+}

@@ -1,0 +1,158 @@
+public import Model
+internal import Ports
+
+/// The health of the log, and the other values that its manifest stores (decision 0300).
+extension PartitionLog {
+    /// The name of the manifest file in a log's directory.
+    public static let manifestName = ManifestFile.name
+
+    /// The head of the manifest as it is in memory, with the log ID and the generation.
+    public var manifestHead: ManifestHead { local.manifest.head }
+
+    // MARK: Health
+
+    /// The loss and the damage that this replica is known to have.
+    public var health: ReplicaHealth {
+        var ranges: [DamagedRange] = []
+        for segment in segments {
+            if segment.isMissing {
+                ranges.append(
+                    DamagedRange(
+                        .missing, offsets: segment.offsets,
+                        firstUndecidedOffset: segment.firstUndecidedOffset))
+            }
+            for damage in segment.damage {
+                ranges.append(
+                    DamagedRange(
+                        .corrupt, offsets: damage.offsets,
+                        firstUndecidedOffset: damage.firstUndecidedOffset))
+            }
+        }
+        return ReplicaHealth(
+            loss: loss, damagedRanges: ranges.filter { $0.offsets.upperBound > logStartOffset })
+    }
+
+    /// The value of `health.loss`. Reading it does not examine the segments.
+    public internal(set) var loss: ReplicaHealth.Loss? {
+        get { local.loss }
+        set { local.loss = newValue }
+    }
+
+    /// Durably records that the records from `offset` on are unreliable, so that a follower fetches them again.
+    func markUnreliable(from offset: Offset) throws(LogError) {
+        loss = ReplicaHealth.Loss(provenEnd: logEndOffset, refetchOffset: offset).merged(with: loss)
+        try local.storeManifestIfPossible(by: .now)
+    }
+
+    /// Gives a complete copy of `source` the same loss. The next flush makes it durable.
+    public func inheritLoss(of source: PartitionLog) throws(LogError) {
+        guard loss != source.loss else { return }
+        loss = source.loss
+        if isOnDisk { try local.storeManifest(by: .nextFlush) }
+    }
+
+    /// Clears `loss.refetchOffset`, after the log was truncated there or because the replica leads with these records.
+    /// Blocks briefly on disk I/O.
+    public func clearRefetchOffset() throws(LogError) {
+        guard loss?.refetchOffset != nil else { return }
+        // A power failure must not undo the truncation once the offset is gone.
+        try complete(prepareFlush())
+        loss?.refetchOffset = nil
+        try local.storeWithdrawal(by: .now)
+    }
+
+    /// Clears `loss`, because the replica has caught up with its leader or has become the leader. The next flush makes
+    /// the change durable.
+    public func clearLoss() throws(LogError) {
+        try clearRefetchOffset()
+        guard loss != nil else { return }
+        loss = nil
+        if isOnDisk { try local.storeManifestIfPossible(by: .nextFlush) }
+    }
+
+    /// Records whether other replicas exist. Recovery corrects batches itself only if no other replica can supply them.
+    public func setHasOtherReplicas(_ hasOtherReplicas: Bool) throws(LogError) {
+        guard local.manifest.head.hasOtherReplicas != hasOtherReplicas else { return }
+        local.manifest.edit { $0.hasOtherReplicas = hasOtherReplicas }
+        if isOnDisk { try local.storeManifestIfPossible(by: .nextCheckpoint) }
+    }
+
+    // MARK: The start offset
+
+    /// The `earliestOffset` that a crash cannot lower, as far as `persistLogStart` has requested.
+    public var durableLogStartOffset: Offset {
+        guard !flushState.logStartChanges.isEmpty else { return earliestOffset }
+        let synced = local.manifest.syncedWrite
+        let unsynced = flushState.logStartChanges.first { $0.write > synced }
+        return min(earliestOffset, unsynced?.previous ?? earliestOffset)
+    }
+
+    /// Records the log start offset in the manifest, which the next flush makes durable (decision 0149).
+    ///
+    /// Deleting records must work on a full disk. If the manifest cannot be written, a checkpoint stores the offset.
+    ///
+    /// - Parameter previous: The log start offset before its last change.
+    public func persistLogStart(after previous: Offset) throws(LogError) {
+        guard earliestOffset > local.manifest.head.startOffset else { return }
+        local.manifest.edit { $0.startOffset = earliestOffset }
+        guard isOnDisk, let write = try local.storeManifestIfPossible(by: .nextFlush) else {
+            return
+        }
+        let synced = local.manifest.syncedWrite
+        flushState.logStartChanges.removeAll { $0.write <= synced }
+        flushState.logStartChanges.append((write, previous))
+    }
+
+    // MARK: Offset gaps
+
+    /// Returns true if this log, or a log from which it was copied, is known to be compacted at or above `offset`. The
+    /// result does not depend on the topic's current `cleanup.policy`.
+    public func isCompacted(from offset: Offset) -> Bool {
+        offset < max(cleanedUpTo, local.manifest.head.gapEnd)
+            || segments[segmentIndex(for: offset)...].contains { segment in
+                segment.spans.all.contains {
+                    if case .sparse = $0.kind { $0.end.offset > offset } else { false }
+                }
+            }
+    }
+
+    /// Permits an offset gap before the batch that ends at `end`. Call this before the batch is written.
+    ///
+    /// The flush of the batch makes the permission durable. Only the log's first gap blocks on disk I/O, so that
+    /// recovery can treat any gap as damage in a log without such a permission.
+    func permitGap(beforeBatchEndingAt end: Offset) throws(LogError) {
+        try ensureFilesExist()
+        let previous = local.manifest.head.gapEnd
+        local.manifest.edit { $0.gapEnd = max(previous, end) }
+        do throws(LogError) {
+            try local.storeManifest(by: previous == .zero ? .now : .nextFlush)
+        } catch {
+            local.manifest.edit { $0.gapEnd = previous }
+            throw error
+        }
+    }
+
+    /// Withdraws the permissions for gaps above the log end, so that they cannot hide damage in new batches. The removal
+    /// of the old batches must be durable.
+    func limitGapsToLogEnd() {
+        local.manifest.edit { head in
+            (head.gapEnd, head.unlistedEnd) = (
+                min(head.gapEnd, logEndOffset), min(head.unlistedEnd, logEndOffset)
+            )
+        }
+    }
+
+    /// Makes sure that recovery can tell a valid gap before a new segment at `base` from the lost end of the previous
+    /// segment. This blocks on disk I/O only for a gap, or if the log rolls before its first flush or after a truncation.
+    func storeManifestBeforeRoll(to base: Offset) throws(LogError) {
+        let head = local.manifest.head
+        guard
+            base > logEndOffset || !local.manifest.isDurable
+                || head.unlistedEnd >= base && active.size > 0
+        else { return }
+        // Every gap below `unlistedEnd` is accepted, so the batches below that offset must be durable.
+        if head.unlistedEnd >= base { try complete(prepareFlush()) }
+        if base > logEndOffset { local.manifest.edit { $0.unlistedEnd = base } }
+        try local.storeManifestIfPossible(by: .now)
+    }
+}

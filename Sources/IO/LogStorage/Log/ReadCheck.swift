@@ -1,0 +1,58 @@
+public import Bytes
+public import Model
+internal import Records
+
+/// The verification of a fetch response's batches, for bytes that are read from disk. Any thread can run it.
+///
+/// The bytes may arrive in several pieces. The check therefore compares each base offset with the end of the preceding
+/// batch and with the end of the response. The read itself has verified the first batch and the digests.
+public struct ReadCheck: Sendable {
+    public enum Outcome: Hashable, Sendable {
+        /// The complete batches are valid, and have this number of bytes.
+        case valid(Int)
+        /// A batch among these offsets is corrupt.
+        case corrupt(Range<Offset>)
+    }
+
+    private let offsets: Range<Offset>
+    private let epochs: LeaderEpochCache
+    /// The offset ranges of the spans that may have gaps.
+    private var sparseRanges: [Range<Offset>] = []
+
+    init(_ slice: LogSlice, in spans: SegmentSpans, epochs: LeaderEpochCache) {
+        offsets = slice.start.offset..<max(slice.start.offset.next, slice.end)
+        self.epochs = epochs
+        spans.forEach(in: slice.start.position..<slice.start.position + slice.count) { span in
+            if span.epoch == nil { sparseRanges.append(span.offsets) }
+        }
+    }
+
+    /// Verifies the complete batches in `bytes`, which must start with a batch of the response.
+    public func verify(_ bytes: SharedBytes) -> Outcome {
+        var batches = RecordBatchSequence(bytes)
+        var start = offsets.lowerBound
+        do throws(RecordBatchError) {
+            while let batch = try batches.next() {
+                let hasSuccessor = bytes.count - batches.position >= MemoryLayout<Int64>.size
+                let following: Offset? =
+                    hasSuccessor ? Offset(bytes.integer(at: batches.position)) : nil
+                guard batch.isCRCValid(), matchesEpochCache(batch.header, epochs),
+                    permits(batch.header, followedBy: following)
+                else {
+                    return .corrupt(
+                        start..<max(start.next, min(batch.nextOffset, offsets.upperBound)))
+                }
+                start = batch.nextOffset
+            }
+            return .valid(batches.position)
+        } catch {
+            return .corrupt(start..<start.next)
+        }
+    }
+
+    private func permits(_ batch: RecordBatchHeader, followedBy next: Offset?) -> Bool {
+        guard batch.nextOffset <= offsets.upperBound else { return false }
+        guard let next, next != batch.nextOffset else { return true }
+        return next > batch.nextOffset && sparseRanges.contains { $0.contains(batch.nextOffset) }
+    }
+}

@@ -1,0 +1,183 @@
+internal import Model
+internal import Ports
+
+/// The segments of a log and the manifest that describes them (Kafka's `LocalLog`).
+///
+/// This class keeps the manifest's claims true: it claims the segments only up to `syncedSpan`, and its `withdraw`
+/// methods must be called before claimed bytes are changed or removed.
+final class LocalLog {
+    let directory: String
+    let fileSystem: any FileSystem
+    let manifest: ManifestFile
+
+    /// The segments in ascending order of base offset. Never empty; the last one is the active segment.
+    var segments: [Segment]
+    /// The last span up to which the segment files are synced. The span in the segment may have grown since.
+    var syncedSpan: LogSpan
+    /// The loss that the manifest stores.
+    var loss: ReplicaHealth.Loss? {
+        didSet { manifest.edit { $0.loss = loss } }
+    }
+    /// The marker files of an earlier version, until a durable manifest has replaced them.
+    var legacyMarkers: [String] = []
+
+    init(in directory: String, id: LogIdentity, on fileSystem: any FileSystem, now: Timestamp) {
+        self.directory = directory
+        self.fileSystem = fileSystem
+        manifest = ManifestFile(in: directory, id: id, on: fileSystem)
+        segments = [Segment(at: .zero, in: directory, on: fileSystem, isOnDisk: false, now: now)]
+        syncedSpan = LogSpan(emptyAt: .zero)
+    }
+
+    var active: Segment { segments[segments.count - 1] }
+
+    /// True if the segment files have bytes beyond `syncedSpan`, or if a later segment has been started.
+    var hasUnclaimedBytes: Bool { syncedSpan.end.precedes(active.spans.end) }
+
+    /// Returns the index of the last segment whose base offset is at or below `offset`, or 0 if there is none.
+    func segmentIndex(for offset: Offset) -> Int {
+        if offset >= active.baseOffset { return segments.count - 1 }
+        return max(0, segments.firstIndexAfter { $0.baseOffset > offset } - 1)
+    }
+
+    /// Returns the spans that end after `start` and before `end`.
+    func spans(after start: LogPoint?, before end: LogPoint) -> [LogSpan] {
+        segments[segmentIndex(for: start?.segment ?? .zero)...].flatMap { segment in
+            segment.listedSpans.filter { start?.precedes($0.end) != false && $0.end.precedes(end) }
+        }
+    }
+
+    // MARK: Claiming
+
+    private func claim(in manifest: inout LogManifest) {
+        manifest.withdraw(below: segments[0].baseOffset)
+        manifest.claim(upTo: syncedSpan) { spans(after: $0, before: syncedSpan.end) }
+    }
+
+    /// Writes the head with the current claims and all edits. Returns the number of the write.
+    @discardableResult
+    func storeManifest(by deadline: ManifestFile.Deadline) throws(LogError) -> UInt64 {
+        try manifest.store(by: deadline, claim: claim)
+    }
+
+    /// Like `storeManifest`, but returns nil if the disk is full or no file descriptor is free. The next flush then
+    /// repeats the write.
+    @discardableResult
+    func storeManifestIfPossible(by deadline: ManifestFile.Deadline) throws(LogError) -> UInt64? {
+        do throws(LogError) {
+            return try storeManifest(by: deadline)
+        } catch {
+            guard error.isResourceShortage else { throw error }
+            return nil
+        }
+    }
+
+    /// Writes the parts of the manifest that the next flush must sync, as far as the disk has space for them.
+    func prepareManifest() throws(LogError) {
+        guard try storeManifestIfPossible(by: .nextCheckpoint) != nil else { return }
+        let end = active.spans.end
+        let recent = spans(after: manifest.manifest.bodyEnd, before: end)
+        do throws(LogError) {
+            try manifest.prepareBody(isHeadFull: recent.count >= ManifestHead.spansMax) {
+                spans(after: nil, before: end)
+            }
+        } catch {
+            guard error.isResourceShortage else { throw error }
+        }
+    }
+
+    /// Claims the segments up to `span` after a flush. The caller must then store the manifest.
+    func flushCompleted(upTo span: LogSpan, _ request: ManifestFile.SyncRequest) {
+        if syncedSpan.end.precedes(span.end) { syncedSpan = span }
+        manifest.syncCompleted(request, claim: claim)
+    }
+
+    /// Updates the claims after segments were replaced or lost, or have received other spans. The next flush stores the
+    /// claims.
+    ///
+    /// - Parameter offsets: The offsets of the segments whose files have changed, if any.
+    func spansChanged(in offsets: Range<Offset>? = nil) {
+        if offsets?.contains(syncedSpan.end.segment) == true {
+            // These segments were synced as a whole, or have no bytes beyond the previous claim.
+            let later = segments.first { $0.baseOffset > syncedSpan.end.segment && !$0.isMissing }
+            syncedSpan = later.map { LogSpan(emptyAt: $0.baseOffset) } ?? active.spans.last
+        }
+        manifest.abandonBody(isOutdated: true)
+        manifest.editSpans { manifest in
+            // The spans of one segment must not come partly from the outdated body.
+            let segment = manifest.bodyEnd?.segment
+            manifest.removeBodySpans { $0.end.segment == segment }
+            claim(in: &manifest)
+        }
+    }
+
+    // MARK: Withdrawing
+
+    /// Durably withdraws the claims after `span`, and starts a new generation. Call this before a truncation.
+    ///
+    /// - Parameter oldEnd: The log end offset before the truncation.
+    func withdraw(after span: LogSpan, oldEnd: Offset) throws(LogError) {
+        if !syncedSpan.end.precedes(span.end) { syncedSpan = span }
+        let removed = segments[segmentIndex(for: span.end.segment)...]
+        manifest.edit { head in
+            head.generation += 1
+            // After a crash the removed batches may still exist, and their gaps must not look like damage.
+            if removed.contains(where: \.mayHaveGaps) {
+                head.unlistedEnd = max(head.unlistedEnd, oldEnd)
+            }
+        }
+        try storeWithdrawal(by: .now)
+    }
+
+    /// Replaces all segments with an empty segment at `offset`. The files of the old segments must have been removed.
+    func restart(at offset: Offset, now: Timestamp) {
+        segments = [Segment(at: offset, in: directory, on: fileSystem, isOnDisk: false, now: now)]
+        syncedSpan = LogSpan(emptyAt: offset)
+        manifest.abandonBody()
+        manifest.editSpans { manifest in
+            manifest.head.generation += 1
+            manifest.head.swapRange = nil
+            manifest.removeBodySpans { _ in true }
+            claim(in: &manifest)
+        }
+    }
+
+    /// Drops the first `count` segments and withdraws their claims. The manifest must be synced before their files are
+    /// removed. If this method throws, the segments are still in the log.
+    func removeFirstSegments(_ count: Int) throws(LogError) -> [Segment] {
+        let removed = Array(segments.prefix(count))
+        segments.removeFirst(count)
+        let (first, synced) = (segments[0].baseOffset, syncedSpan)
+        if synced.end.segment < first { syncedSpan = LogSpan(emptyAt: first) }
+        do throws(LogError) {
+            try storeWithdrawal(by: .nextFlush)
+        } catch {
+            (segments, syncedSpan) = (removed + segments, synced)
+            throw error
+        }
+        return removed
+    }
+
+    /// Writes a head that claims less than before. Removing records must work on a full disk, so the whole manifest is
+    /// discarded if the head cannot be overwritten.
+    func storeWithdrawal(by deadline: ManifestFile.Deadline) throws(LogError) {
+        manifest.abandonBody()
+        try removeLegacyMarkers()
+        do throws(LogError) {
+            try storeManifest(by: deadline)
+        } catch {
+            guard error.isNoSpace else { throw error }
+            try manifest.discard()
+        }
+    }
+
+    /// Durably removes the marker files of an earlier version.
+    func removeLegacyMarkers() throws(LogError) {
+        guard !legacyMarkers.isEmpty else { return }
+        for name in legacyMarkers {
+            try SegmentRewriter.remove(PathName.join(directory, name), on: fileSystem)
+        }
+        try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory) }
+        legacyMarkers = []
+    }
+}

@@ -1,0 +1,322 @@
+internal import Bytes
+internal import Model
+public import Ports
+internal import Synchronization
+
+/// The manifest of one log, and the file that stores it (decision 0300).
+///
+/// The file starts with the head, which is a `ProtectedBlock` and is overwritten in place. A new body is written to an
+/// unused part of the file, and the head refers to it only after a sync. The file is opened for each write, so it holds
+/// no descriptor.
+///
+/// The log's event loop makes all changes, except that a compaction calls `beginSwap` on its own thread.
+final class ManifestFile: Sendable {
+    /// The name of the file. Apache Kafka removes files with this suffix when it loads a log, so a manifest can never
+    /// describe segments that Kafka has changed.
+    static let name = ".martlet_manifest.deleted"
+
+    /// The time by which a change must be durable.
+    enum Deadline {
+        case nextCheckpoint
+        case nextFlush
+        case now
+    }
+
+    /// The part of a flush request that concerns the manifest.
+    struct SyncRequest: Sendable {
+        /// The number of the last write that the request makes durable.
+        var write: UInt64 = 0
+        var paths: [SyncPath] = []
+    }
+
+    private struct State {
+        var manifest: LogManifest
+        /// True if the file has a valid head.
+        var exists = false
+        /// The head that both copies in the file hold, or nil if the head must be written.
+        var storedHead: ManifestHead?
+        /// The number of the last write. It is also the sequence number of the protected block.
+        var written: UInt64 = 0
+        var synced: UInt64 = 0
+        /// The number of the last write that the next flush must sync.
+        var urgent: UInt64 = 0
+        /// The number of the write that created the file.
+        var created: UInt64 = 0
+        /// The bytes of all bodies to which a durable head may refer, and the write that last changed the reference.
+        var protected = (bytes: ProtectedBlock.size..<ProtectedBlock.size, since: UInt64(0))
+        /// True if the stored body no longer describes the segments.
+        var needsBody = false
+        /// A new body that has been written but not synced.
+        var pending: (spans: [LogSpan], reference: ManifestHead.BodyReference, write: UInt64)?
+        var isSwapping = false
+
+        mutating func forgetFile() {
+            (exists, storedHead, pending) = (false, nil, nil)
+            protected = (ProtectedBlock.size..<ProtectedBlock.size, written)
+            manifest.dropBody()
+        }
+
+        mutating func didSync(_ write: UInt64) {
+            synced = max(synced, write)
+            guard synced >= protected.since, storedHead?.body == manifest.head.body else { return }
+            protected.bytes = manifest.head.body.bytes
+        }
+    }
+
+    let path: String
+    private let directory: String
+    private let fileSystem: any FileSystem
+    private let state: Mutex<State>
+
+    /// Creates the manifest of an empty log without any I/O.
+    init(in directory: String, id: LogIdentity, on fileSystem: any FileSystem) {
+        self.directory = directory
+        self.fileSystem = fileSystem
+        path = PathName.join(directory, Self.name)
+        state = Mutex(State(manifest: LogManifest(logID: id, startingAt: .zero)))
+    }
+
+    var head: ManifestHead { state.withLock { $0.manifest.head } }
+    var manifest: LogManifest { state.withLock { $0.manifest } }
+
+    /// The number of the last write that is durable.
+    var syncedWrite: UInt64 { state.withLock { $0.synced } }
+
+    /// True if the next flush must sync the file.
+    var needsSync: Bool {
+        state.withLock {
+            $0.exists && ($0.synced < min($0.urgent, $0.written) || $0.pending != nil)
+        }
+    }
+
+    /// True if a power failure cannot remove the file.
+    var isDurable: Bool { state.withLock { $0.exists && $0.synced >= $0.created } }
+
+    // MARK: Reading
+
+    /// The result of reading the file.
+    struct Contents {
+        /// The manifest, or nil if the file is missing or empty, or has no valid head.
+        var manifest: LogManifest?
+        /// A description of the damage that the file has, if any.
+        var damage: String?
+    }
+
+    /// Reads the file and adopts its contents. The previous process may not have synced them.
+    ///
+    /// - Parameter deadline: The time by which the contents must be durable.
+    @discardableResult
+    func load(syncingBy deadline: Deadline = .nextCheckpoint) throws(LogError) -> Contents {
+        guard let bytes = try AtomicFile(fileSystem: fileSystem, path: path).read(), !bytes.isEmpty
+        else { return Contents() }
+        guard let block = ProtectedBlock.decode(bytes),
+            (1..<UInt64.max / 2).contains(block.sequence)
+        else { return Contents(damage: "both copies of the head are invalid") }
+        let head: ManifestHead
+        do throws(DecodeError) {
+            head = try ManifestHead(decoding: block.payload)
+        } catch {
+            return Contents(damage: "the head cannot be decoded: \(error)")
+        }
+        let body = head.body.decode(bytes[head.body.bytes.clamped(to: 0..<bytes.count)])
+        let manifest = LogManifest(head: head, body: body)
+        state.withLock { state in
+            state = State(manifest: manifest, exists: true, storedHead: block.isIntact ? head : nil)
+            (state.written, state.synced) = (block.sequence, block.sequence - 1)
+            if deadline != .nextCheckpoint {
+                (state.urgent, state.created) = (block.sequence, block.sequence)
+            }
+            state.protected = (
+                ProtectedBlock.size..<max(ProtectedBlock.size, bytes.count), block.sequence
+            )
+        }
+        let isBodyValid = manifest.head.body == head.body
+        return Contents(
+            manifest: manifest, damage: isBodyValid ? nil : "the list of segments is invalid")
+    }
+
+    /// Notices if the file was removed, so that the next `store` creates it again.
+    func checkPresence() {
+        state.withLock { if $0.exists, !fileSystem.exists(path) { $0.forgetFile() } }
+    }
+
+    // MARK: Writing the head
+
+    /// Changes the head in memory. The next `store` writes the change.
+    func edit(_ change: (inout ManifestHead) -> Void) {
+        state.withLock { change(&$0.manifest.head) }
+    }
+
+    /// Changes the spans in memory. The next `store` writes the change.
+    func editSpans(_ change: (inout LogManifest) -> Void) {
+        state.withLock { change(&$0.manifest) }
+    }
+
+    /// Applies `claim` and writes the head if it has changed. Returns the number of the write that stores the head.
+    ///
+    /// - Parameter claim: Updates the spans. It runs again if the file was removed and must be created.
+    @discardableResult
+    func store(by deadline: Deadline, claim: (inout LogManifest) -> Void) throws(LogError) -> UInt64
+    {
+        let write = try state.withLock { state throws(LogError) in
+            claim(&state.manifest)
+            let isChanged = state.storedHead != state.manifest.head
+            if deadline != .nextCheckpoint { state.urgent = state.written + (isChanged ? 1 : 0) }
+            do throws(LogError) {
+                if isChanged { try writeHead(&state) }
+            } catch {
+                guard error.isNotFound, state.exists else { throw error }
+                state.forgetFile()
+                claim(&state.manifest)
+                try writeHead(&state)
+            }
+            return state.written
+        }
+        if deadline == .now { try sync() }
+        return write
+    }
+
+    private func writeHead(_ state: inout State) throws(LogError) {
+        let head = state.manifest.head
+        let block = ProtectedBlock.encode(head.encoded(), sequence: state.written + 1)
+        let mode: OpenMode = state.exists ? .readWrite : .replace
+        state.storedHead = nil
+        try write(block, at: 0, mode)
+        state.written += 1
+        if !state.exists { (state.created, state.urgent) = (state.written, state.written) }
+        (state.exists, state.storedHead) = (true, head)
+    }
+
+    private func write(_ bytes: SharedBytes, at position: Int, _ mode: OpenMode) throws(LogError) {
+        try onDisk { () throws(FileError) in
+            let file = try fileSystem.open(path, mode)
+            defer { file.close() }
+            try file.write([bytes], at: Int64(position))
+        }
+    }
+
+    /// Withdraws all claims by emptying the file. This needs no disk space, even on a copy-on-write file system. The
+    /// next startup adopts the log unless a later `store` succeeds.
+    func discard() throws(LogError) {
+        state.withLock { $0.forgetFile() }
+        guard fileSystem.exists(path) else { return }
+        try syncing { () throws(FileError) in try fileSystem.open(path, .replace).sync() }
+    }
+
+    // MARK: Syncing
+
+    /// Returns what a flush must sync. A checkpoint also syncs the changes that are not urgent.
+    func prepareSync(isCheckpoint: Bool) -> SyncRequest {
+        state.withLock { state in
+            let due = isCheckpoint || state.pending != nil ? state.written : state.urgent
+            guard state.exists, state.synced < min(due, state.written) || state.pending != nil
+            else {
+                return SyncRequest()
+            }
+            let entry: [SyncPath] = state.synced < state.created ? [.directory(directory)] : []
+            return SyncRequest(write: state.written, paths: [.file(path)] + entry)
+        }
+    }
+
+    /// Syncs the file on the calling thread.
+    private func sync() throws(LogError) {
+        let request = prepareSync(isCheckpoint: true)
+        try syncing { () throws(FileError) in
+            for path in request.paths { try fileSystem.sync(path) }
+        }
+        state.withLock { $0.didSync(request.write) }
+    }
+
+    /// Records that a flush has synced the segments and `request`, and switches to the body that the flush has synced.
+    ///
+    /// - Parameter claim: Updates the spans after a switch.
+    func syncCompleted(_ request: SyncRequest, claim: (inout LogManifest) -> Void) {
+        state.withLock { state in
+            state.didSync(request.write)
+            guard let pending = state.pending, pending.write <= request.write else { return }
+            (state.pending, state.needsBody) = (nil, false)
+            state.manifest.replaceBody(pending.spans, at: pending.reference)
+            if !state.isSwapping { state.manifest.head.swapRange = nil }
+            claim(&state.manifest)
+            let (old, new) = (state.protected.bytes, pending.reference.bytes)
+            let bytes = min(old.lowerBound, new.lowerBound)..<max(old.upperBound, new.upperBound)
+            state.protected = (bytes, state.written + 1)
+        }
+    }
+
+    // MARK: Writing the body
+
+    /// Writes a new body if the stored body is outdated, or if `isHeadFull` is true. The next flush syncs the body.
+    func prepareBody(isHeadFull: Bool, _ spans: () -> [LogSpan]) throws(LogError) {
+        try state.withLock { state throws(LogError) in
+            guard state.exists, state.pending == nil, state.needsBody || isHeadFull else { return }
+            let spans = spans()
+            var (reference, bytes) = ManifestHead.BodyReference.encode(spans)
+            let protected = state.protected.bytes
+            let fitsBefore = ProtectedBlock.size + bytes.count <= protected.lowerBound
+            reference.position =
+                fitsBefore ? ProtectedBlock.size : max(ProtectedBlock.size, protected.upperBound)
+            if !bytes.isEmpty { try write(bytes, at: reference.position, .readWrite) }
+            state.written += 1
+            state.pending = (spans, reference, state.written)
+        }
+    }
+
+    /// Abandons a body that has not been synced yet, because the segments have changed.
+    ///
+    /// - Parameter isOutdated: True if the stored body must be replaced too.
+    func abandonBody(isOutdated: Bool = false) {
+        state.withLock { state in
+            state.pending = nil
+            if isOutdated { state.needsBody = true }
+        }
+    }
+
+    // MARK: Swapping segments
+
+    /// Durably withdraws the claims on the segments in `offsets`, which are about to be replaced. Any thread may call
+    /// this method.
+    func beginSwap(of offsets: Range<Offset>) throws(LogError) {
+        try state.withLock { state throws(LogError) in
+            let earlier = state.manifest.head.swapRange ?? offsets
+            state.manifest.head.swapRange =
+                min(
+                    earlier.lowerBound, offsets.lowerBound)..<max(
+                    earlier.upperBound, offsets.upperBound)
+            (state.isSwapping, state.pending) = (true, nil)
+            do throws(LogError) {
+                if state.exists { try writeHead(&state) }
+            } catch {
+                guard error.isNotFound else { throw error }
+                state.forgetFile()
+            }
+        }
+        try sync()
+    }
+
+    /// Records that a swap was completed or reverted. The next flush claims the segments again.
+    func endSwap() {
+        state.withLock { state in
+            guard state.isSwapping else { return }
+            (state.isSwapping, state.pending, state.needsBody) = (false, nil, true)
+        }
+    }
+}
+
+extension ManifestHead {
+    /// Reads the head of the manifest of the log in `directory`. Returns nil if the log has no valid manifest.
+    public static func read(in directory: String, on fileSystem: any FileSystem) throws(FileError)
+        -> ManifestHead?
+    {
+        let path = PathName.join(directory, ManifestFile.name)
+        guard fileSystem.exists(path) else { return nil }
+        let bytes = try fileSystem.open(path, .read).read(at: 0, count: ProtectedBlock.size)
+        do throws(DecodeError) {
+            return try ProtectedBlock.decode(bytes).map { block throws(DecodeError) in
+                try ManifestHead(decoding: block.payload)
+            }
+        } catch {
+            return nil
+        }
+    }
+}

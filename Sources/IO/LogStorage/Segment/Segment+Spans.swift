@@ -1,0 +1,174 @@
+internal import Model
+internal import Ports
+internal import Records
+
+/// The checks of a segment's batches against its spans.
+extension Segment {
+    /// The spans with which the manifest lists the segment.
+    var listedSpans: [LogSpan] {
+        guard isMissing else { return spans.all }
+        return [
+            LogSpan(.missing, end: LogPoint(segment: baseOffset, position: 0, offset: nextOffset))
+        ]
+    }
+
+    /// True if an offset gap may precede one of the segment's batches or the next segment.
+    var mayHaveGaps: Bool {
+        spans.end.offset < nextOffset
+            || spans.all.contains { if case .consecutive = $0.kind { false } else { true } }
+    }
+
+    /// The point after the last batch.
+    var end: LogPoint { LogPoint(segment: baseOffset, position: size, offset: recordsEnd) }
+
+    /// Calls `body` for each batch in `range`. Skips known damage, and ends at any other invalid header.
+    func forEachHeader(
+        in range: Range<Int>,
+        _ body: (RecordBatchHeader, inout BatchScanner) throws(LogError) -> Void
+    ) throws(LogError) {
+        var start = range.lowerBound
+        for bytes in damage.map(\.bytes).filter(range.overlaps) + [
+            range.upperBound..<range.upperBound
+        ] {
+            var scanner = BatchScanner(
+                try file(), from: start, to: bytes.lowerBound, window: LogLimits.replayWindow)
+            while let header = try scanner.header() {
+                try body(header, &scanner)
+                scanner.skip(header)
+            }
+            start = bytes.upperBound
+        }
+    }
+
+    /// Returns the first point in a part of the segment whose batch fails its CRC check or contradicts its span.
+    /// Returns nil if all batches are valid.
+    func firstInvalidPoint(from start: LogPoint, upTo end: Int) throws(LogError) -> LogPoint? {
+        var scanner = BatchScanner(
+            try file(), from: start.position, to: end, window: LogLimits.scanWindow)
+        var point = start
+        while let header = try scanner.header(), try scanner.batch(header).isCRCValid(),
+            try spans.confirm(header, at: point, in: scanner.file)
+        {
+            scanner.skip(header)
+            (point.position, point.offset) = (scanner.position, header.nextOffset)
+        }
+        return point.position < end ? point : nil
+    }
+
+    /// Verifies the digests of the sparse spans in `bytes`, once for each span. Blocks on disk I/O.
+    func verifyDigests(in bytes: Range<Int>) throws(LogError) {
+        try spans.forEach(in: bytes) { span throws(LogError) in
+            guard span.digest != nil, !verifiedSpans.contains(span.start.position) else { return }
+            if try span.hasWrongDigest(in: try file()) {
+                throw Self.misplacedBatch(at: span.start.offset)
+            }
+            verifiedSpans.insert(span.start.position)
+        }
+    }
+
+    /// Like `position(of:)`, but throws if a corrupt base offset has misled the search. Only a consecutive span reveals
+    /// this. The batch is also compared with its successor, unless the successor starts at `bound`.
+    func verifiedPosition(of offset: Offset, below bound: Offset) throws(LogError) -> Int {
+        if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
+        let position = try position(of: offset)
+        if offset >= baseOffset { try verifyBatch(at: position, containing: offset, below: bound) }
+        return position
+    }
+
+    private func verifyBatch(at position: Int, containing offset: Offset, below bound: Offset)
+        throws(LogError)
+    {
+        // A search that has passed the offset ends in a later span, so the offset selects the span.
+        let index = spans.all.firstIndexAfter { $0.end.offset > offset }
+        guard index < spans.all.count, case .consecutive = spans.all[index].kind else { return }
+        let end = spans.all[index].end
+        guard position < end.position else { throw Self.misplacedBatch(at: offset) }
+        guard let header = try header(at: position) else { return }
+        guard header.baseOffset <= offset else { throw Self.misplacedBatch(at: offset) }
+        guard header.nextOffset < bound else { return }
+        let next = position + header.sizeInBytes
+        let following = next < end.position ? try self.header(at: next)?.baseOffset : end.offset
+        if header.nextOffset != following ?? header.nextOffset {
+            throw Self.misplacedBatch(at: offset)
+        }
+    }
+
+    /// Returns the error for a batch that is not where the manifest expects it.
+    static func misplacedBatch(at offset: Offset) -> LogError {
+        .corruptBatch(.invalidOffsets(base: offset.rawValue, lastDelta: 0))
+    }
+
+    /// Returns the point at which the segment ends if the batches from `offset` on are removed.
+    func truncationPoint(for offset: Offset) throws(LogError) -> LogPoint {
+        let position = try position(of: offset)
+        if position == size { return end }
+        if let damage = damage.first(where: { $0.start.position == position }) {
+            return damage.start
+        }
+        guard let span = spans.span(at: position), span.start.position < position else {
+            return spans.span(at: position)?.start ?? end
+        }
+        var point = LogPoint(segment: baseOffset, position: position, offset: offset)
+        point.offset = min(offset, try header(at: position)?.baseOffset ?? offset)
+        guard span.epoch == nil else { return point }
+        // No file records a log end offset within an offset gap, so the log must end with the preceding batch.
+        let start = max(
+            try offsetIndex.floor(position: position - 1)?.position ?? 0, span.start.position)
+        var scanner = BatchScanner(
+            try file(), from: start, to: position, window: LogLimits.headerWindow)
+        while let header = try scanner.header() {
+            scanner.skip(header)
+            if scanner.position == position { point.offset = min(point.offset, header.nextOffset) }
+        }
+        return point
+    }
+
+    /// Returns the spans that remain if the segment is truncated at `point`.
+    func spans(upTo point: LogPoint) throws(LogError) -> SegmentSpans {
+        var kept = spans
+        var removedDigest: UInt64?
+        if let span = spans.span(at: point.position), span.digest != nil {
+            removedDigest = try LocatedSpan.digest(
+                of: point.position..<span.end.position, in: try file())
+        }
+        kept.truncate(to: point, removedDigest: removedDigest)
+        return kept
+    }
+}
+
+extension SegmentSpans {
+    /// Returns true if the spans permit `batch` at `point`. At the start of a sparse span, this method also verifies
+    /// the span's digest.
+    func confirm(_ batch: RecordBatchHeader, at point: LogPoint, in file: any File) throws(LogError)
+        -> Bool
+    {
+        guard let span = span(at: point.position), span.permits(batch, at: point) else {
+            return false
+        }
+        if point.position > span.start.position { return true }
+        return try !span.hasWrongDigest(in: file)
+    }
+}
+
+extension LocatedSpan {
+    /// Returns true if the span is sparse, and its readable batch headers have another digest.
+    func hasWrongDigest(in file: any File) throws(LogError) -> Bool {
+        guard let digest else { return false }
+        return try Self.digest(of: bytes, in: file) ?? digest != digest
+    }
+
+    /// Returns the digest of the batches in `bytes`, or nil if a header is invalid or the file is shorter.
+    fileprivate static func digest(of bytes: Range<Int>, in file: any File) throws(LogError)
+        -> UInt64?
+    {
+        guard try file.sizeOnDisk() >= Int64(bytes.upperBound) else { return nil }
+        var scanner = BatchScanner(
+            file, from: bytes.lowerBound, to: bytes.upperBound, window: LogLimits.replayWindow)
+        var sum: UInt64 = 0
+        while let header = try scanner.header() {
+            sum &+= LogSpan.digest(of: header)
+            scanner.skip(header)
+        }
+        return scanner.batchError == nil ? sum : nil
+    }
+}

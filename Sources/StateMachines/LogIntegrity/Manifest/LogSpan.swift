@@ -1,0 +1,196 @@
+public import Model
+public import ProducerState
+public import Records
+
+/// A run of batches in one segment. A span starts where the previous span of its segment ends.
+///
+/// The CRC of a batch covers neither its base offset nor its leader epoch, and a transaction index has no checksum. The
+/// span holds the values that verify them.
+public struct LogSpan: Hashable, Sendable {
+    public enum Kind: Hashable, Sendable {
+        /// Batches of one leader epoch without an offset gap. The span determines every base offset.
+        case consecutive(LeaderEpoch)
+        /// Batches with offset gaps, and the sum of their `LogSpan.digest(of:)` values.
+        case sparse(digest: UInt64)
+        /// Batches that this broker has not verified yet, for example because Apache Kafka wrote them.
+        case unverified
+        /// Offsets whose segment files were lost. The span has no bytes.
+        case missing
+    }
+
+    /// The size in bytes at which a sparse span ends. It bounds the headers that a read must verify.
+    static let sparseBytesMax = 4 << 20
+
+    public var kind: Kind
+    public var end: LogPoint
+    /// The sum of the digests of the aborted transactions whose markers are in this span.
+    public var abortedDigest: UInt64 = 0
+
+    public init(_ kind: Kind, end: LogPoint) {
+        self.kind = kind
+        self.end = end
+    }
+
+    /// Creates the only span of an empty segment.
+    public init(emptyAt segment: Offset) {
+        self.init(.consecutive(.none), end: LogPoint(startOf: segment))
+    }
+
+    /// Returns a hash of the two fields of a batch that its CRC does not cover.
+    public static func digest(of batch: RecordBatchHeader) -> UInt64 {
+        mix(mix(1, batch.baseOffset.rawValue), Int64(batch.partitionLeaderEpoch.rawValue))
+    }
+
+    /// Returns the sum of the hashes of transaction index entries.
+    public static func digest(of transactions: some Sequence<AbortedTransaction>) -> UInt64 {
+        transactions.reduce(0) { sum, entry in
+            let offsets = [entry.firstOffset, entry.lastOffset, entry.lastStableOffset]
+            return sum &+ offsets.reduce(mix(1, entry.producerID.rawValue)) { mix($0, $1.rawValue) }
+        }
+    }
+
+    /// Mixes one word into a hash. The step is invertible, so a change of a single word always changes the hash.
+    private static func mix(_ hash: UInt64, _ word: Int64) -> UInt64 {
+        let product = (hash ^ UInt64(bitPattern: word)) &* 0x9E37_79B9_7F4A_7C15
+        return product ^ (product >> 32)
+    }
+}
+
+/// A span together with the point at which it starts.
+public struct LocatedSpan: Hashable, Sendable {
+    public let start: LogPoint
+    public let end: LogPoint
+    public let kind: LogSpan.Kind
+
+    public var bytes: Range<Int> { start.position..<end.position }
+    public var offsets: Range<Offset> { start.offset..<end.offset }
+
+    /// The leader epoch of all batches if the span is consecutive, and nil otherwise.
+    public var epoch: LeaderEpoch? {
+        if case .consecutive(let epoch) = kind { epoch } else { nil }
+    }
+
+    /// The digest of all batches if the span is sparse, and nil otherwise.
+    public var digest: UInt64? {
+        if case .sparse(let digest) = kind { digest } else { nil }
+    }
+
+    /// Returns true if `batch` may start at `point`, which must be in this span. The digest is not checked.
+    public func permits(_ batch: RecordBatchHeader, at point: LogPoint) -> Bool {
+        guard batch.baseOffset >= point.offset, batch.nextOffset <= end.offset,
+            point.position + batch.sizeInBytes <= end.position
+        else { return false }
+        guard let epoch else { return true }
+        return batch.baseOffset == point.offset && batch.partitionLeaderEpoch == epoch
+    }
+}
+
+/// The spans of one segment, in ascending order. There is always at least one span.
+public struct SegmentSpans: Hashable, Sendable {
+    public private(set) var all: [LogSpan]
+
+    /// Creates the spans of the segment with the base offset `segment`. An empty list describes an empty segment.
+    public init(_ spans: [LogSpan] = [], in segment: Offset) {
+        all = spans.isEmpty ? [LogSpan(emptyAt: segment)] : spans
+    }
+
+    public var last: LogSpan { all[all.count - 1] }
+    public var end: LogPoint { last.end }
+
+    /// The digest of the segment's transaction index.
+    public var abortedDigest: UInt64 { all.reduce(0) { $0 &+ $1.abortedDigest } }
+
+    /// True if a span has not been verified yet.
+    public var hasUnverified: Bool { all.contains { $0.kind == .unverified } }
+
+    /// Returns the span that contains the byte at `position`, or nil if the spans end before that byte.
+    public func span(at position: Int) -> LocatedSpan? {
+        let index = index(at: position)
+        return index < all.count ? located(index) : nil
+    }
+
+    /// Calls `body` for each span that contains some of `bytes`.
+    public func forEach<Failure>(
+        in bytes: Range<Int>, _ body: (LocatedSpan) throws(Failure) -> Void
+    ) throws(Failure) {
+        var position = bytes.lowerBound
+        while position < bytes.upperBound, let span = span(at: position) {
+            try body(span)
+            position = span.end.position
+        }
+    }
+
+    private func index(at position: Int) -> Int {
+        all.firstIndexAfter { $0.end.position > position }
+    }
+
+    private func located(_ index: Int) -> LocatedSpan {
+        LocatedSpan(
+            start: index > 0 ? all[index - 1].end : LogPoint(startOf: end.segment),
+            end: all[index].end, kind: all[index].kind)
+    }
+
+    // MARK: Changing the spans
+
+    /// Adds the batch that follows the last span.
+    public mutating func append(_ batch: RecordBatchHeader) {
+        let index = all.count - 1
+        let next = LogPoint(
+            segment: end.segment, position: end.position + batch.sizeInBytes,
+            offset: batch.nextOffset)
+        let hasGap = batch.baseOffset != end.offset
+        if !hasGap, case .consecutive(batch.partitionLeaderEpoch) = all[index].kind {
+            all[index].end = next
+        } else if case .sparse(let digest) = all[index].kind,
+            located(index).bytes.count < LogSpan.sparseBytesMax
+        {
+            all[index].kind = .sparse(digest: digest &+ LogSpan.digest(of: batch))
+            all[index].end = next
+        } else {
+            let epoch = batch.partitionLeaderEpoch
+            add(
+                hasGap ? .sparse(digest: LogSpan.digest(of: batch)) : .consecutive(epoch),
+                upTo: next)
+        }
+    }
+
+    /// Adds the bytes between the last span and `point` as an unverified span.
+    public mutating func appendUnverified(upTo point: LogPoint) {
+        if point.position > end.position { add(.unverified, upTo: point) }
+    }
+
+    private mutating func add(_ kind: LogSpan.Kind, upTo point: LogPoint) {
+        if end.position == 0 { all.removeAll(keepingCapacity: true) }
+        all.append(LogSpan(kind, end: point))
+    }
+
+    /// Ends the spans at `point`. The caller must then call `setAborted`.
+    ///
+    /// - Parameter removedDigest: The digest of the batches between `point` and the end of its span. If it is nil, a
+    ///   shortened sparse span becomes unverified.
+    public mutating func truncate(to point: LogPoint, removedDigest: UInt64?) {
+        guard let span = span(at: point.position) else { return }
+        all.removeSubrange(index(at: point.position)...)
+        if point.position > span.start.position {
+            var kind = span.kind
+            if let digest = span.digest {
+                kind = removedDigest.map { .sparse(digest: digest &- $0) } ?? .unverified
+            }
+            all.append(LogSpan(kind, end: point))
+        }
+        if all.isEmpty { all = [LogSpan(emptyAt: point.segment)] }
+    }
+
+    /// Adds a new entry of the transaction index to the digest of its span.
+    public mutating func addAborted(_ transaction: AbortedTransaction) {
+        let index = all.firstIndexAfter { $0.end.offset > transaction.lastOffset }
+        guard index < all.count else { return }
+        all[index].abortedDigest &+= LogSpan.digest(of: CollectionOfOne(transaction))
+    }
+
+    /// Replaces the digests of the transaction index. Entries beyond the last span are ignored.
+    public mutating func setAborted(_ transactions: [AbortedTransaction]) {
+        for index in all.indices { all[index].abortedDigest = 0 }
+        for transaction in transactions { addAborted(transaction) }
+    }
+}

@@ -1,0 +1,110 @@
+public import Model
+
+/// Everything that is known about a log at startup, before any segment is read.
+public struct RecoveryEvidence: Sendable {
+    /// The name and the size of a `.log` file.
+    public struct SegmentFile: Hashable, Sendable {
+        public let baseOffset: Offset
+        public let size: Int
+
+        public init(baseOffset: Offset, size: Int) {
+            self.baseOffset = baseOffset
+            self.size = size
+        }
+    }
+
+    /// The reaction to damage that valid batches follow.
+    public enum DamagePolicy: Hashable, Sendable {
+        /// The log keeps its length, and the damage is repaired later. Corrupt batches at the end are removed.
+        case keep
+        /// The log also keeps the corrupt batches at its end, because no other replica can supply them.
+        case keepAll
+        /// The log ends at the first corrupt batch above the recovery point, so that an intact copy is longer.
+        case endAtCorruption
+        /// The log ends at the first damage or offset gap of any kind, as Raft requires.
+        case endAtAnyDamage
+    }
+
+    /// The manifest, or nil if the log has no valid manifest. Recovery then adopts the segments as they are.
+    public var manifest: LogManifest?
+    /// The segment files in ascending order.
+    public var files: [SegmentFile]
+    public var policy = DamagePolicy.keep
+    public var wasCleanShutdown = false
+    /// The checkpointed recovery point.
+    public var recoveryPoint = Offset.zero
+    /// The checkpointed high watermark.
+    public var highWatermark = Offset.zero
+    /// The earliest offset that consumers may read.
+    public var startOffset = Offset.zero
+    /// The highest offset that evidence outside the manifest and the checkpoint files proves to have been durable.
+    public var durableEnd = Offset.zero
+    /// The offsets in which the marker files of an earlier version allow only the gaps in `recordedGaps`.
+    public var markedSegments: Range<Offset>?
+    public var recordedGaps: [Range<Offset>] = []
+
+    public init(manifest: LogManifest?, files: [SegmentFile]) {
+        self.manifest = manifest
+        self.files = files
+    }
+}
+
+/// The way in which recovery examines one segment.
+public struct SegmentExamination: Hashable, Sendable {
+    public let baseOffset: Offset
+    /// The size of the file, or nil for an empty last segment that has no file.
+    public let fileSize: Int?
+    /// The base offset of the next segment, or nil for the last segment.
+    public let nextSegment: Offset?
+    /// The spans that the manifest claims. They are empty if the manifest claims no byte of the segment.
+    public let claims: SegmentSpans
+    /// True if the segment's batches need not be read.
+    public let isTrusted: Bool
+    /// The offset from which a scan must read the batches.
+    public let scanStart: Offset
+    /// A batch beyond the claims may follow an offset gap if the batch ends at or below this offset.
+    public let gapEnd: Offset
+    /// The offset below which invalid bytes cannot be a torn write.
+    public let durableEnd: Offset
+}
+
+/// The result of examining one segment.
+public struct SegmentScan: Hashable, Sendable {
+    /// The assessment of the bytes after the last valid batch of a file.
+    public enum Remainder: Hashable, Sendable {
+        /// A power failure can explain the bytes.
+        case tornWrite
+        /// A power failure cannot explain the bytes.
+        case corrupt
+    }
+
+    /// The end of the valid batches and of the damage between them.
+    public var end: LogPoint
+    /// The corrupt ranges whose offsets are known, in ascending order.
+    public var damage: [SegmentDamage]
+    /// Nil if the file ends at `end`.
+    public var remainder: Remainder?
+
+    public init(end: LogPoint, damage: [SegmentDamage] = [], remainder: Remainder? = nil) {
+        self.end = end
+        self.damage = damage
+        self.remainder = remainder
+    }
+}
+
+/// A corrupt byte range of a segment, and the offsets that it held.
+public struct SegmentDamage: Hashable, Sendable {
+    public let start: LogPoint
+    public let end: LogPoint
+    /// The first offset of the oldest transaction that is open at `start`, or else the offset of `start`.
+    public var firstUndecidedOffset: Offset
+
+    public init(from start: LogPoint, to end: LogPoint) {
+        self.start = start
+        self.end = end
+        firstUndecidedOffset = start.offset
+    }
+
+    public var bytes: Range<Int> { start.position..<end.position }
+    public var offsets: Range<Offset> { start.offset..<end.offset }
+}

@@ -1,0 +1,225 @@
+public import Model
+
+/// The decisions of log recovery (decision 0300). The planner performs no I/O, and is the only place that decides
+/// whether a log has lost records.
+///
+/// The loader first examines each segment as `examinations` prescribes. It then passes the results to `plan`, and
+/// executes the plan.
+public struct RecoveryPlanner: Sendable {
+    private let evidence: RecoveryEvidence
+    private var head: ManifestHead? { evidence.manifest?.head }
+    /// The spans with bytes that apply to the files, by segment.
+    private let claims: [Offset: [LogSpan]]
+    /// The offset ranges in which the manifest lists records or a known loss, one for each segment.
+    private let claimedRanges: [Range<Offset>]
+    private let firstClaimedSegment: Offset
+
+    /// The offset below which the indexes, the leader epochs and the producer state are durable.
+    public let recoveryPoint: Offset
+    /// The highest offset that is known to have been durable.
+    public let provenEnd: Offset
+    /// The examination of each segment, in ascending order.
+    public private(set) var examinations: [SegmentExamination] = []
+
+    public init(_ evidence: RecoveryEvidence) {
+        self.evidence = evidence
+        let head = evidence.manifest?.head
+        let spans = evidence.manifest?.spans ?? []
+        firstClaimedSegment = spans.first?.end.segment ?? .zero
+        let valid = spans.filter { head?.swapRange?.contains($0.end.segment) != true }
+        claims = Dictionary(grouping: valid.filter { $0.end.position > 0 }, by: \.end.segment)
+        claimedRanges = Dictionary(grouping: valid, by: \.end.segment).values
+            .compactMap { $0.last.map { $0.end.segment..<$0.end.offset } }
+            .filter { !$0.isEmpty }.sorted { $0.lowerBound < $1.lowerBound }
+        let synced = head?.syncedPoint.offset ?? .zero
+        recoveryPoint = min(
+            evidence.recoveryPoint, head?.isRecoveryPointStale == true ? synced : Offset(.max))
+        provenEnd = max(synced, recoveryPoint, evidence.durableEnd)
+        examinations = examineSegments()
+    }
+
+    // MARK: Examining the segments
+
+    /// True if the previous process closed the log, and the checkpoint covers everything that the log has synced.
+    private var isClean: Bool {
+        evidence.wasCleanShutdown && head.map { $0.syncedPoint.offset <= recoveryPoint } != false
+    }
+
+    private func examineSegments() -> [SegmentExamination] {
+        var files: [(base: Offset, size: Int?)] = evidence.files.map { ($0.baseOffset, $0.size) }
+        // An empty last segment needs no file.
+        if let end = head?.syncedPoint, end == LogPoint(startOf: end.segment),
+            !files.contains(where: { $0.base == end.segment })
+        {
+            files.insert((end.segment, nil), at: files.count { $0.base < end.segment })
+        }
+        return files.indices.map { index in
+            let (base, size) = files[index]
+            let next = index + 1 < files.count ? files[index + 1].base : nil
+            let claimed = SegmentSpans(claims[base] ?? [], in: base)
+            let isClaimed = claimed.end.position > 0
+            let isAdopted = !isClaimed && isAdopted(base)
+            let matches = isAdopted || claimed.end.position == size ?? 0
+            // A segment that ends exactly at the recovery point may have written its indexes after that checkpoint.
+            let isCheckpointed = isClean || next.map { $0 < recoveryPoint } == true
+            return SegmentExamination(
+                baseOffset: base, fileSize: size, nextSegment: next, claims: claimed,
+                isTrusted: matches && isCheckpointed,
+                scanStart: isAdopted ? recoveryPoint : min(recoveryPoint, claimed.end.offset),
+                gapEnd: gapEnd(inSegmentAt: base),
+                durableEnd: max(provenEnd, evidence.highWatermark))
+        }
+    }
+
+    /// Returns true if the manifest says nothing about a segment, although the segment may have valid gaps.
+    private func isAdopted(_ base: Offset) -> Bool {
+        guard let head else { return true }
+        guard !claimedRanges.contains(where: { $0.contains(base) }) else { return false }
+        return base < max(head.syncedPoint.segment, head.unlistedEnd)
+            || head.swapRange?.contains(base) == true
+    }
+
+    private func gapEnd(inSegmentAt base: Offset) -> Offset {
+        guard evidence.policy != .endAtAnyDamage else { return .zero }
+        guard let head, base >= head.syncedPoint.segment else { return Offset(.max) }
+        let swapEnd = head.swapRange.flatMap { $0.contains(base) ? $0.upperBound : nil }
+        return max(head.gapEnd, head.unlistedEnd, swapEnd ?? .zero)
+    }
+
+    // MARK: Planning
+
+    /// Returns the plan for the log.
+    ///
+    /// - Parameter scans: The result of each of the `examinations`.
+    public func plan(_ scans: [SegmentScan]) -> RecoveryPlan {
+        precondition(scans.count == examinations.count, "every segment must have been examined")
+        var plan = RecoveryPlan()
+        plan.branches = branchesOfEvidence
+        var isCorrupt = false
+        if let first = examinations.first { planStart(before: first, &plan) }
+        for index in scans.indices where plan.cut == nil {
+            isCorrupt = planSegment(at: index, scans[index], &plan)
+        }
+        let end = plan.cut ?? scans.last?.end ?? LogPoint(startOf: .zero)
+        if head?.syncedPoint.precedes(end) == true { plan.branches.insert(.unclaimedBatchesKept) }
+        if end.offset < evidence.startOffset { plan.branches.insert(.endsBelowStart) }
+        let isShort = max(end.offset, evidence.startOffset) < provenEnd
+        if isShort { plan.branches.insert(.endLost) }
+        if isShort || isCorrupt { plan.loss = ReplicaHealth.Loss(provenEnd: provenEnd) }
+        return plan
+    }
+
+    private var branchesOfEvidence: Set<RecoveryBranch> {
+        let first = evidence.files.first?.baseOffset
+        let conditions: [(RecoveryBranch, Bool)] = [
+            (.logAdopted, head == nil && first != nil), (.swapAdopted, head?.swapRange != nil),
+            (.leftoverAdopted, first ?? firstClaimedSegment < firstClaimedSegment),
+            (.recoveryPointIgnored, recoveryPoint < evidence.recoveryPoint),
+            (.cleanShutdownTrusted, isClean),
+        ]
+        return Set(conditions.filter(\.1).map(\.0))
+    }
+
+    /// Plans for the segments that are missing before the first file.
+    private func planStart(before first: SegmentExamination, _ plan: inout RecoveryPlan) {
+        let marked = evidence.markedSegments?.lowerBound ?? first.baseOffset
+        let start = min(claimedRanges.first?.lowerBound ?? marked, first.baseOffset)
+        guard let lost = firstLostOffset(in: start..<first.baseOffset) else { return }
+        if first.fileSize == nil || evidence.policy == .endAtAnyDamage {
+            // Without any file the log ends here. Raft itself detects a log that starts after its snapshot.
+            if first.fileSize == nil { cut(at: LogPoint(startOf: lost), .missingRangeCut, &plan) }
+            return
+        }
+        plan.missing.append(lost..<first.baseOffset)
+        plan.branches.insert(.missingRangeKept)
+    }
+
+    /// Plans for one segment and the gap after it. Returns true if the log ends there because of corruption.
+    private func planSegment(at index: Int, _ scan: SegmentScan, _ plan: inout RecoveryPlan) -> Bool
+    {
+        let hasLaterBatches = examinations[(index + 1)...].contains { $0.fileSize ?? 0 > 0 }
+        for damage in scan.damage where damage.end.offset > evidence.startOffset {
+            guard keeps(damage, isAtEnd: damage.end == scan.end && !hasLaterBatches) else {
+                cut(at: damage.start, .corruptionCut, &plan)
+                return true
+            }
+            plan.damage.append(damage)
+            plan.branches.insert(.corruptionKept)
+        }
+        let isCorrupt = scan.remainder == .corrupt
+        guard let next = examinations[index].nextSegment else {
+            if scan.remainder != nil {
+                cut(at: scan.end, isCorrupt ? .corruptionCut : .tornWriteCut, &plan)
+            }
+            return isCorrupt
+        }
+        let gap = scan.end.offset..<next
+        if let lost = lostOffset(in: gap, after: scan) {
+            // Nothing that was durable follows a hole that a power failure has left.
+            guard next <= provenEnd else {
+                cut(at: scan.end, isCorrupt ? .corruptionCut : .holeCut, &plan)
+                return isCorrupt
+            }
+            guard evidence.policy != .endAtAnyDamage, examinations[index + 1].fileSize != nil else {
+                cut(at: scan.end, .missingRangeCut, &plan)
+                return true
+            }
+            plan.missing.append(lost..<next)
+            plan.branches.insert(.missingRangeKept)
+        } else if !gap.isEmpty {
+            plan.branches.insert(.segmentGapAccepted)
+        }
+        if scan.remainder != nil {
+            plan.trims.append(scan.end)
+            plan.branches.insert(.sealedSegmentTrimmed)
+        }
+        return false
+    }
+
+    private func keeps(_ damage: SegmentDamage, isAtEnd: Bool) -> Bool {
+        switch evidence.policy {
+        case .keepAll: true
+        case .keep: !isAtEnd || damage.end.offset <= recoveryPoint
+        case .endAtCorruption: damage.end.offset <= recoveryPoint
+        case .endAtAnyDamage: false
+        }
+    }
+
+    private func cut(at point: LogPoint, _ branch: RecoveryBranch, _ plan: inout RecoveryPlan) {
+        plan.cut = point
+        plan.branches.insert(branch)
+    }
+
+    // MARK: Gaps between segments
+
+    /// Returns the first offset that has lost its batch in the gap after a segment, or nil if the gap is valid.
+    private func lostOffset(in gap: Range<Offset>, after scan: SegmentScan) -> Offset? {
+        guard !gap.isEmpty, gap.upperBound > evidence.startOffset else { return nil }
+        if let lost = firstLostOffset(in: gap) { return lost }
+        let isComplete = claims[scan.end.segment]?.last?.end == scan.end
+        if scan.remainder != nil, !isComplete { return gap.lowerBound }
+        // The metadata log has no gaps, except after the leftovers of an interrupted removal.
+        if evidence.policy == .endAtAnyDamage {
+            return gap.upperBound <= firstClaimedSegment ? nil : gap.lowerBound
+        }
+        guard let head else { return nil }
+        return gap.upperBound <= max(head.syncedPoint.segment, head.unlistedEnd)
+            ? nil : gap.lowerBound
+    }
+
+    /// Returns the first offset in `gap` for which the manifest, or a marker file, lists records.
+    private func firstLostOffset(in gap: Range<Offset>) -> Offset? {
+        guard !gap.isEmpty, gap.upperBound > evidence.startOffset else { return nil }
+        if let claimed = claimedRanges.first(where: { $0.overlaps(gap) }) {
+            return max(claimed.lowerBound, gap.lowerBound)
+        }
+        guard let marked = evidence.markedSegments, marked.contains(gap.upperBound - 1) else {
+            return nil
+        }
+        var offset = max(gap.lowerBound, marked.lowerBound)
+        while let recorded = evidence.recordedGaps.first(where: { $0.contains(offset) }) {
+            offset = recorded.upperBound
+        }
+        return offset < gap.upperBound ? offset : nil
+    }
+}

@@ -1,0 +1,97 @@
+internal import Configuration
+internal import LogStorage
+internal import Model
+internal import Platform
+internal import Ports
+internal import ToolKit
+
+/// The `storage accept-loss` command, which gives up the missing and corrupt records of one replica on a stopped node,
+/// so that consumers can read past them (decision 0221).
+struct AcceptLossCommand {
+    /// The flags of the `storage` tool that only this command accepts.
+    static let flags = [
+        Flag(
+            "partition", .value("topic-number"),
+            "With accept-loss: the partition, such as orders-0."
+        )
+        .restricted(to: "accept-loss")
+    ]
+
+    let node: NodeConfiguration
+    let arguments: Arguments
+    let host: ToolContext
+
+    func run() throws(ToolFailure) -> Int32 {
+        guard case .log(let partition)? = arguments.value("partition").map({ LogDirectoryName($0) })
+        else {
+            throw .usage(
+                "argument --partition is required, and must be a topic and a partition number: orders-0"
+            )
+        }
+        let directories = try RecoveryDirectories(
+            of: node, expectedClusterID: nil, on: host.fileSystem)
+        defer { for directory in directories.locked { directory.release() } }
+        guard
+            let directory = directories.locked.first(where: {
+                host.fileSystem.exists($0.path(of: partition))
+            })
+        else { throw .failed("This node has no log of \(partition). Nothing was changed.") }
+        guard arguments.has("yes") else {
+            throw .failed(
+                "Accepting the loss removes the damaged records of \(partition) from this replica, and aborts the "
+                    + "transactions whose markers they may contain. It cannot be undone. Nothing was changed. If no "
+                    + "other replica and no backup has the records, add --yes.")
+        }
+        // Only the broker itself can recover the other files of a log directory.
+        guard host.fileSystem.exists("\(directory.path)/\(CleanShutdownFile.name)") else {
+            throw .failed(
+                "The node was not shut down cleanly. Start it, stop it with SIGTERM, and run this command again. "
+                    + "Nothing was changed.")
+        }
+        do throws(LogError) {
+            let lost = try acceptLoss(of: partition, in: directory)
+            for offsets in lost {
+                host.output.line(
+                    "Accepted the loss of offsets \(offsets.lowerBound.rawValue) to "
+                        + "\(offsets.upperBound.rawValue - 1) of \(partition).")
+            }
+            if lost.isEmpty {
+                host.output.line("\(partition) has no missing or corrupt records on this node.")
+            }
+            return ExitCode.success
+        } catch {
+            throw .failed(
+                "The loss was not accepted. \(LogDirectory.errorMessage(for: error, at: directory.path))"
+            )
+        }
+    }
+
+    /// Verifies the whole log, replaces its damaged ranges, and returns their offsets.
+    private func acceptLoss(of partition: TopicPartition, in directory: LogDirectory)
+        throws(LogError) -> [Range<Offset>]
+    {
+        func checkpointed(_ kind: OffsetCheckpoint.Kind) throws(LogError) -> Offset {
+            try OffsetCheckpoint(kind, in: directory.path, on: host.fileSystem).read()[partition]
+                ?? .zero
+        }
+        let history = LogCheckpointState(
+            recoveryPoint: try checkpointed(.recoveryPoint),
+            logStartOffset: try checkpointed(.logStart),
+            cleanedUpTo: try checkpointed(.cleaner))
+        var salvage = SalvagePolicy(
+            store: SetAsideStore(in: directory.path, on: host.fileSystem), repairsSegments: true)
+        salvage.acceptsLoss = true
+        var configuration = LogConfiguration()
+        configuration.adoptsRemoteSegments = node.settings.isTieredStorageEnabled
+        let now = SystemClock.wall()
+        let log = try PartitionLog.open(
+            partition, topicID: nil, in: directory.path(of: partition),
+            configuration: configuration,
+            history: history, salvage: salvage, on: host.fileSystem, now: now)
+        let lost = log.recoveryReport.skippedOffsets + log.health.missingRanges.map(\.offsets)
+        try log.acceptMissingRecords(now: now)
+        try log.close()
+        if let left = log.health.damagedRanges.first { throw .missingRecords(left.offsets) }
+        return lost.sorted { $0.lowerBound < $1.lowerBound }
+    }
+}
