@@ -36,7 +36,7 @@ TEST_PACKAGES := librocksdb-dev tzdata openssl kcat python3-venv iproute2
 # The additional dependencies of `make test-all`.
 EXTENDED_PACKAGES = librdkafka-dev valgrind default-jdk-headless golang-go \
 	krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit postgresql mariadb-server \
-	pgbouncer protobuf-compiler tinyproxy-bin \
+	pgbouncer protobuf-compiler tinyproxy-bin xfsprogs \
 	golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev \
 	chromium-driver chromium-headless-shell prometheus patchelf
 INSTALL_PACKAGES := Tests/Runner/install-packages
@@ -293,14 +293,14 @@ format: python $(BIOME) ## format the Swift, Python and JavaScript code
 	$(BIOME) format --write
 	swift format --in-place --parallel --recursive Package.swift Sources Tests docs/examples/streams
 
-# The parts kafka and tiered need no other executable than martlet.
+# The parts kafka, openmessaging and tiered need no other executable than martlet.
 bench: $(if $(BINARY),,build) python java ## measure speed and memory; QUICK=1 ONLY=parts CELL=word RUNS=n BINARY=… AGAINST=host:port,… KAFKA_HOME=… DEBEZIUM_HOME=…
-	@for product in $(if $(filter kafka tiered,$(ONLY)),,ClientBench PlannerBench StreamsScenarios); do \
+	@for product in $(if $(filter kafka openmessaging tiered,$(ONLY)),,ClientBench PlannerBench StreamsScenarios); do \
 	  $(SWIFT_BUILD) $(RELEASE_FLAGS) --product $$product; \
 	done
 	KAFKA_HOME='$(KAFKA_HOME)' Tests/Bench/run $(abspath $(or $(BINARY),$(BUILD)/release/martlet)) $(PYTHON) \
 	  --output $(BUILD)/bench $(if $(QUICK),--quick) \
-	  $(if $(WARM_UP),--warm-up '$(WARM_UP)') $(if $(TRIALS),--trials '$(TRIALS)') \
+	  $(if $(WARM_UP),--warm-up '$(WARM_UP)') $(if $(TRIALS),--trials '$(TRIALS)') $(if $(DURATION),--seconds '$(DURATION)') \
 	  $(if $(ONLY),--only '$(ONLY)') $(if $(CELL),--cell '$(CELL)') $(if $(RUNS),--runs '$(RUNS)') \
 	  $(if $(STREAMS_SCALE),--streams-scale '$(STREAMS_SCALE)') $(if $(STATE_MB),--state-mb '$(STATE_MB)') \
 	  $(if $(AGAINST),--against '$(AGAINST)') $(if $(AGAINST_PIDS),--against-pids '$(AGAINST_PIDS)')

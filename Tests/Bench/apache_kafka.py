@@ -50,6 +50,8 @@ SETTINGS = {
 SYNC_CONFIGS = {MARTLET: {"flush_before_ack": "true"}, KAFKA: {"flush_messages": 1}}
 PORT_BASES = {MARTLET: PORT_BASE, KAFKA: PORT_BASE + 10}
 TLS_PORT_OFFSET = 50
+# A controller limits the partitions that one request creates. A larger topic has a multiple of this number.
+PARTITIONS_PER_REQUEST = 1_000
 # The estimated seconds of one run of a workload on both systems, and of one failover trial.
 RUN_SECONDS, TRIAL_SECONDS = 12, 70
 
@@ -87,7 +89,17 @@ class ComparedCluster:
 
     def create(self, topic, load):
         configs = SYNC_CONFIGS[self.cluster.implementation] if load.durable else {}
-        self.cluster.create_topic(topic, load.partitions, **configs)
+        self.cluster.create_topic(topic, min(load.partitions, PARTITIONS_PER_REQUEST), **configs)
+        for count in range(2 * PARTITIONS_PER_REQUEST, load.partitions + 1, PARTITIONS_PER_REQUEST):
+            self.cluster.tool("topics", "--alter", "--topic", topic, "--partitions", str(count))
+        wait_until(
+            f"all partitions of {topic}",
+            lambda: all(
+                sum(name == topic and partition.leader > 0 for name, partition in self.cluster.partitions(node))
+                == load.partitions
+                for node in self.nodes
+            ),
+        )
 
     def delete(self, topic):
         """Deletes the topic, and waits until its files are gone, so that their removal cannot disturb a run."""

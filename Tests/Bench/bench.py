@@ -26,6 +26,7 @@ import console_bench  # noqa: E402
 import counts  # noqa: E402
 import group_bench  # noqa: E402
 import lifecycle  # noqa: E402
+import openmessaging  # noqa: E402
 import planner  # noqa: E402
 import registry  # noqa: E402
 import streams  # noqa: E402
@@ -143,6 +144,8 @@ def plan(options):
         ]
     if "kafka" in chosen:
         tasks += apache_kafka.plan(options)
+    if "openmessaging" in chosen:
+        tasks += openmessaging.plan(options)
     return tasks
 
 
@@ -176,7 +179,8 @@ def perform(tasks, report, output):
 
 def read_options():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--only", type=lambda text: text.split(","), help=f"parts: loads, kafka, {', '.join(PARTS)}")
+    parts = ("loads", "kafka", "openmessaging", *PARTS)
+    parser.add_argument("--only", type=lambda text: text.split(","), help=f"parts: {', '.join(parts)}")
     parser.add_argument("--cell", default="", help="run only the workloads whose name contains this text")
     parser.add_argument("--runs", type=int, help="runs per workload (default: 3, or 1 with --quick)")
     parser.add_argument("--quick", action="store_true", help="run the workloads and the short benchmarks once")
@@ -189,13 +193,14 @@ def read_options():
     )
     parser.add_argument("--streams-scale", type=float, default=1, help="factor for the input size of `streams`")
     parser.add_argument("--state-mb", type=int, default=1000, help="megabytes of local state in `streams-recovery`")
-    parser.add_argument("--warm-up", type=int, default=300, help="seconds of warm-up for each cluster in `kafka`")
+    parser.add_argument("--warm-up", type=int, default=300, help="seconds of warm-up for each Kafka cluster")
+    parser.add_argument("--seconds", type=int, default=10, help="duration of each run in `openmessaging`")
     parser.add_argument("--kafka-scale", type=float, default=1, help="factor for the record counts of `kafka`")
     parser.add_argument("--trials", type=int, default=5, help="failover trials per fault in `kafka`, or 0 for none")
     parser.add_argument("--output", help="directory for results.json and results.svg")
     options = parser.parse_args()
     options.runs = options.runs or (1 if options.quick else 3)
-    unknown = set(options.only or []) - {"loads", "kafka", *PARTS}
+    unknown = set(options.only or []) - set(parts)
     if unknown:
         parser.error(f"there is no part {', '.join(unknown)}")
     if "kafka" in (options.only or []) and (reason := apache_kafka.missing_prerequisite()):

@@ -1,12 +1,13 @@
 // A librdkafka load generator for any Kafka-compatible cluster, used by `make bench`.
 //
-//   client produce|fetch|echo topic=T records=N [size=BYTES] [rate=N] [clients=N] [stride=N] [property=value…]
+//   client produce|fetch|echo topic=T records=N [size=BYTES] [rate=N] [clients=N] [stride=N] [keyed=1] [property=value…]
 //
 // produce: sends N records across all clients, and measures from the call to the acknowledgement. fetch: each client
 // reads N records from the beginning, or from the offset that is its number times the stride. echo: measures end-to-end
-// latency with a consumer at the log end. With a rate, latency counts from each record's scheduled time, which avoids
-// coordinated omission, and every partition is warmed up first. The properties are librdkafka's. Prints one line of
-// JSON. Exits with 1 if a record fails or after two minutes.
+// latency with a consumer at the log end, and also the latency of the acknowledgements. With a rate, latency counts
+// from each record's scheduled time, which avoids coordinated omission, and every partition is warmed up first. With
+// `keyed`, each record has its number as its key, so the records spread over all partitions. The properties are
+// librdkafka's. Prints one line of JSON. Exits with 1 if a record fails, or two minutes after the scheduled end.
 #include <librdkafka/rdkafka.h>
 #include <pthread.h>
 #include <stdarg.h>
@@ -17,15 +18,16 @@
 #include <sys/prctl.h>
 #include <time.h>
 
-enum { CLIENTS_MAX = 1000, PARTITIONS_MAX = 10000, SECONDS_MAX = 120, SLOT_US = 100000 };
-enum { SLOTS = SECONDS_MAX * 10 + 1, BUCKETS = 64 * 32, PULL = 10000 };
+enum { CLIENTS_MAX = 1000, PARTITIONS_MAX = 10000, OVERTIME_SECONDS = 120, SLOT_US = 100000 };
+enum { BUCKETS = 64 * 32, PULL = 10000 };
 
 static const char *topic;
-static int64_t records, size = 1024, rate, clients = 1, stride;
+static int64_t records, size = 1024, rate, clients = 1, stride, keyed;
+static int seconds_max, is_echo;
 static rd_kafka_conf_t *properties;
 static int64_t began;
 static _Atomic int64_t settled, bytes, last_us, is_done;
-static _Atomic int64_t timeline[SLOTS], histogram[BUCKETS];
+static _Atomic int64_t *timeline, publish_histogram[BUCKETS], echo_histogram[BUCKETS];
 
 static void fail(const char *format, ...) {
     va_list rest;
@@ -62,7 +64,8 @@ static double bucket_ms(int bucket) {
 
 static void count(int64_t number, int64_t size_of_all, int64_t now) {
     int64_t slot = (now - began) / SLOT_US;
-    if (slot >= SLOTS) fail("%lld of %lld records after %d s", (long long)settled, (long long)records, SECONDS_MAX);
+    if (slot >= seconds_max * 10)
+        fail("%lld of %lld records after %d s", (long long)settled, (long long)records, seconds_max);
     timeline[slot] += size_of_all;
     bytes += size_of_all;
     last_us = now;
@@ -74,8 +77,8 @@ static void delivered(rd_kafka_t *client, const rd_kafka_message_t *message, voi
     if (message->err) fail("a record was not written: %s", rd_kafka_err2str(message->err));
     if (!message->_private) return;  // a warm-up record from `touch`
     int64_t now = now_us();
-    histogram[bucket_of(now - (int64_t)(intptr_t)message->_private)]++;
-    count(1, (int64_t)message->len, now);
+    publish_histogram[bucket_of(now - (int64_t)(intptr_t)message->_private)]++;
+    if (!is_echo) count(1, (int64_t)message->len, now);
 }
 
 static rd_kafka_t *make(rd_kafka_type_t type) {
@@ -112,18 +115,18 @@ static void produce(rd_kafka_t **all) {
     for (int64_t number = 0; number < records; number++) {
         int64_t when = due(number);
         memcpy(value, &when, sizeof when);
-        // Each client gets runs of 100 consecutive records.
-        rd_kafka_topic_t *handle = handles[number / 100 % clients];
+        // Each client gets runs of 100 consecutive records. The clients take turns with keyed records.
+        rd_kafka_topic_t *handle = handles[(keyed ? number : number / 100) % clients];
         while (rd_kafka_produce(
-                   handle, RD_KAFKA_PARTITION_UA, RD_KAFKA_MSG_F_COPY, value, (size_t)size, NULL, 0,
-                   (void *)(intptr_t)when)) {
+                   handle, RD_KAFKA_PARTITION_UA, RD_KAFKA_MSG_F_COPY, value, (size_t)size, keyed ? &number : NULL,
+                   keyed ? sizeof number : 0, (void *)(intptr_t)when)) {
             if (rd_kafka_last_error() != RD_KAFKA_RESP_ERR__QUEUE_FULL)
                 fail("%s", rd_kafka_err2str(rd_kafka_last_error()));
             rest_us(200);
         }
     }
     for (int64_t n = 0; n < clients; n++) {
-        if (rd_kafka_flush(all[n], SECONDS_MAX * 1000)) fail("records are left after %d s", SECONDS_MAX);
+        if (rd_kafka_flush(all[n], OVERTIME_SECONDS * 1000)) fail("records are left after %d s", seconds_max);
     }
 }
 
@@ -146,7 +149,7 @@ static void touch(rd_kafka_t *client, int partitions) {
         if (rd_kafka_produce(handle, partition, RD_KAFKA_MSG_F_COPY, "first", 5, NULL, 0, NULL))
             fail("%s", rd_kafka_err2str(rd_kafka_last_error()));
     }
-    if (rd_kafka_flush(client, 10000)) fail("not every partition takes a record");
+    if (rd_kafka_flush(client, OVERTIME_SECONDS * 1000)) fail("not every partition takes a record");
     rd_kafka_topic_destroy(handle);
 }
 
@@ -166,7 +169,7 @@ static void assign(rd_kafka_t *client, int64_t start) {
 }
 
 // Consumes the expected number of records. For `echo`, records the end-to-end latency of each.
-static void consume(rd_kafka_t *client, int is_echo) {
+static void *consume(void *client) {
     rd_kafka_queue_t *queue = rd_kafka_queue_get_consumer(client);
     rd_kafka_message_t **pulled = calloc(PULL, sizeof *pulled);
     for (int64_t seen = 0; seen < records;) {
@@ -176,9 +179,11 @@ static void consume(rd_kafka_t *client, int is_echo) {
             if (pulled[n]->err && pulled[n]->err != RD_KAFKA_RESP_ERR__PARTITION_EOF)
                 fail("%s", rd_kafka_message_errstr(pulled[n]));
             if (!pulled[n]->err) {
-                int64_t when;
-                memcpy(&when, pulled[n]->payload, sizeof when);
-                if (is_echo) histogram[bucket_of(now - when)]++;
+                if (is_echo) {
+                    int64_t when;
+                    memcpy(&when, pulled[n]->payload, sizeof when);
+                    echo_histogram[bucket_of(now - when)]++;
+                }
                 length += (int64_t)pulled[n]->len;
                 read++;
             }
@@ -186,16 +191,14 @@ static void consume(rd_kafka_t *client, int is_echo) {
         }
         seen += read;
         if (read) count(read, length, now);
-        if (now - began > SECONDS_MAX * 1000000LL) fail("%lld records after %d s", (long long)seen, SECONDS_MAX);
+        if (now - began > seconds_max * 1000000LL) fail("%lld records after %d s", (long long)seen, seconds_max);
     }
     free(pulled);
     rd_kafka_queue_destroy(queue);
+    return NULL;
 }
 
-static void *consume_all(void *client) { return consume(client, 0), NULL; }
-static void *consume_echo(void *client) { return consume(client, 1), NULL; }
-
-static double percentile(double share) {
+static double percentile(_Atomic int64_t *histogram, double share) {
     int64_t all = 0, seen = 0;
     for (int n = 0; n < BUCKETS; n++) all += histogram[n];
     for (int n = 0; n < BUCKETS; n++) {
@@ -205,14 +208,21 @@ static double percentile(double share) {
     return 0;
 }
 
-static void report(int has_latencies) {
+static void print_percentiles(const char *name, _Atomic int64_t *histogram, int has_latencies) {
     static const double shares[] = {50, 75, 90, 95, 99, 99.5, 99.9, 99.95, 99.99};
-    int slots = (int)((last_us - began) / SLOT_US);
-    printf("{\"seconds\": %.6f, \"records\": %lld, \"bytes\": %lld, \"percentiles\": {",
-           (double)(last_us - began) / 1e6, (long long)settled, (long long)bytes);
+    printf("\"%s\": {", name);
     for (size_t n = 0; has_latencies && n < sizeof shares / sizeof *shares; n++)
-        printf("%s\"%g\": %.3f", n ? ", " : "", shares[n], percentile(shares[n]));
-    printf("}, \"timeline\": [");
+        printf("%s\"%g\": %.3f", n ? ", " : "", shares[n], percentile(histogram, shares[n]));
+    printf("}, ");
+}
+
+static void report(int has_latencies) {
+    int slots = (int)((last_us - began) / SLOT_US);
+    printf("{\"seconds\": %.6f, \"records\": %lld, \"bytes\": %lld, ",
+           (double)(last_us - began) / 1e6, (long long)settled, (long long)bytes);
+    print_percentiles("percentiles", is_echo ? echo_histogram : publish_histogram, has_latencies);
+    print_percentiles("publish_percentiles", publish_histogram, has_latencies);
+    printf("\"timeline\": [");
     for (int n = 0; n < slots; n++) printf("%s%.1f", n ? ", " : "", (double)timeline[n] / 1e6 * 10);
     printf("]}\n");
 }
@@ -222,7 +232,8 @@ static void read_word(char *word) {
     if (!value) fail("%s: name=value is needed", word);
     *value++ = 0;
     struct { const char *name; int64_t *number; } numbers[] = {
-        {"records", &records}, {"size", &size}, {"rate", &rate}, {"clients", &clients}, {"stride", &stride}};
+        {"records", &records}, {"size", &size}, {"rate", &rate}, {"clients", &clients}, {"stride", &stride},
+        {"keyed", &keyed}};
     for (size_t n = 0; n < sizeof numbers / sizeof *numbers; n++) {
         if (!strcmp(word, numbers[n].name)) { *numbers[n].number = atoll(value); return; }
     }
@@ -237,16 +248,19 @@ int main(int arguments, char **words) {
     properties = rd_kafka_conf_new();
     for (int n = 2; n < arguments; n++) read_word(words[n]);
     const char *way = arguments < 2 ? "" : words[1];
-    int is_echo = !strcmp(way, "echo"), is_consumer = !strcmp(way, "fetch"), is_producer = !strcmp(way, "produce");
+    is_echo = !strcmp(way, "echo");
+    int is_consumer = !strcmp(way, "fetch"), is_producer = !strcmp(way, "produce");
     if (is_echo + is_consumer + is_producer != 1 || !topic || records < 1 || size < 8 || clients < 1
         || clients > CLIENTS_MAX)
         fail("usage: client produce|fetch|echo topic=T records=N [size=8…] [rate=N] [clients=N] [property=value…]");
+    seconds_max = OVERTIME_SECONDS + (rate > 0 ? (int)(records / rate) : 0);
+    timeline = calloc((size_t)seconds_max * 10, sizeof *timeline);
     rd_kafka_t *listener = NULL;
     pthread_t listening;
     // Stops the kernel from rounding up the sleep before the next record.
     prctl(PR_SET_TIMERSLACK, 1UL);
     if (is_consumer || is_echo) rd_kafka_conf_set(properties, "group.id", "bench", NULL, 0);
-    if (is_producer) rd_kafka_conf_set_dr_msg_cb(properties, delivered);
+    if (!is_consumer) rd_kafka_conf_set_dr_msg_cb(properties, delivered);
     for (int64_t n = 0; n < clients; n++) {
         all[n] = make(is_consumer ? RD_KAFKA_CONSUMER : RD_KAFKA_PRODUCER);
         // Connects before the measurement starts.
@@ -255,10 +269,10 @@ int main(int arguments, char **words) {
     }
     if (is_echo) assign(listener = make(RD_KAFKA_CONSUMER), RD_KAFKA_OFFSET_END);
     began = now_us();
-    if (is_echo) start_thread(consume_echo, listener, &listening);
+    if (is_echo) start_thread(consume, listener, &listening);
     for (int64_t n = 0; n < clients; n++) {
         if (is_consumer) assign(all[n], stride ? n * stride : RD_KAFKA_OFFSET_BEGINNING);
-        start_thread(is_consumer ? consume_all : serve, all[n], &threads[n]);
+        start_thread(is_consumer ? consume : serve, all[n], &threads[n]);
     }
     if (!is_consumer) produce(all);
     if (is_echo) pthread_join(listening, NULL);

@@ -23,10 +23,20 @@ from usage import (
     value,
 )
 
-LIMIT = 150  # seconds for one load
+LIMIT = 150  # seconds for one load, in addition to the scheduled duration of a load with a rate
 REQUESTS = "kafka_network_requestmetrics_requests_total"
 # A page-cache fetch run is invalid if more than this fraction came from disk. It is tried at most ATTEMPTS times.
 FROM_DISK_MAX, ATTEMPTS = 0.005, 3
+
+
+def evict(log_directories, topic):
+    """Evicts the topic's files from the page cache, so that fetches read from disk."""
+    for directory in log_directories:
+        for place, _, names in os.walk(directory):
+            for name in names if os.path.basename(place).startswith(topic + "-") else []:
+                with open(os.path.join(place, name), "rb") as file:
+                    os.fsync(file.fileno())
+                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
 class MartletCluster:
@@ -66,13 +76,7 @@ class MartletCluster:
         run("topics", "--bootstrap-server", self.servers, "--delete", "--topic", topic)
 
     def evict(self, topic):
-        """Evicts the topic's files from the page cache, so that fetches read from disk."""
-        for node in self.nodes:
-            for place, _, names in os.walk(os.path.join(node.directory, "data")):
-                for name in names if os.path.basename(place).startswith(topic + "-") else []:
-                    with open(os.path.join(place, name), "rb") as file:
-                        os.fsync(file.fileno())
-                        os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        evict([os.path.join(node.directory, "data") for node in self.nodes], topic)
 
     def counts(self):
         """Returns the total numbers of requests and allocations so far."""
@@ -170,7 +174,8 @@ def _by_librdkafka(load, servers, topic, programs):
             f"batch.size={load.batch}",
             f"compression.type={load.compression}",
         ]
-    done = subprocess.run([programs.client, load.way, *words], capture_output=True, text=True, timeout=LIMIT)
+    limit = LIMIT + (load.records / load.rate if load.rate else 0)
+    done = subprocess.run([programs.client, load.way, *words], capture_output=True, text=True, timeout=limit)
     if done.returncode != 0:
         raise AssertionError(done.stderr.strip()[-500:])
     return json.loads(done.stdout)

@@ -99,6 +99,22 @@ PERCENTILES = {
 }
 
 
+def _latency_curves(rows):
+    """Returns a panel for each disk, axis and kind of latency. Each system has a line for p50 and a line for p99.9."""
+    panels = {}
+    for row in (row for row in rows if "point" in row):
+        disk, axis, value = row["point"]
+        for kind, title in (("ack", "Publish latency"), ("e2e", "End-to-end latency")):
+            lines = panels.setdefault((f"{title}, ms: {disk}", axis), {})
+            for percentile in ("p50", "p99.9"):
+                latency = max(row["median"][f"{kind} {percentile}"], 0.01)
+                lines.setdefault(f"{row['side']}, {percentile}", []).append((value, latency))
+    return [
+        Panel(title, axis, [line for line in lines.items() if len(line[1]) > 1], logarithmic="xy")
+        for (title, axis), lines in panels.items()
+    ]
+
+
 def picture(rows):
     """Returns the SVG plot for the rows of a report."""
     ticks = [
@@ -136,5 +152,6 @@ def picture(rows):
                 )
                 for of, lines in curves.items()
             ),
+            *_latency_curves(rows),
         ]
     )

@@ -20,6 +20,17 @@ COLUMNS = {
     "calls": "system calls per request of any type, measured in a separate short run",
     "allocs": "allocations per request, measured in the same short run",
 }
+# The name and description of each column of a latency row.
+LATENCY_COLUMNS = {
+    "records/s": "the achieved rate",
+    "ack p50": "milliseconds from a record's scheduled send time until it is acknowledged",
+    "ack p99": "",
+    "ack p99.9": "",
+    "e2e p50": "milliseconds from a record's scheduled send time until a consumer receives it",
+    "e2e p99": "",
+    "e2e p99.9": "",
+    "read MB/s": "the rate of the consumer that reads the backlog",
+}
 WIDE, NARROW = 50, 11
 # The fraction of CPU steal time above which the hypervisor's pauses distort the latency percentiles.
 STOLEN_MAX = 0.02
@@ -74,6 +85,15 @@ class Report:
         }
         self.rows.append(row)
 
+    def latencies(self, name, system, runs, point):
+        """Prints the medians of `runs`. `point` is the row's place in the plot: its disk, its axis and its value."""
+        self._head("latencies", LATENCY_COLUMNS)
+        middle = {column: median([run[column] for run in runs if column in run]) for column in LATENCY_COLUMNS}
+        if not self.rows or self.rows[-1]["what"] != name:
+            print(name)
+        print(f"  {system}".ljust(WIDE) + "".join(short(value).rjust(NARROW) for value in middle.values()), flush=True)
+        self.rows.append({"what": name, "side": system, "median": middle, "latency_runs": runs, "point": point})
+
     def ratio(self, name, ours, theirs):
         """Prints the ratio of Martlet's figures to those of the comparison cluster."""
         pairs = {
@@ -118,12 +138,13 @@ class Report:
 
     def explain(self):
         """Prints the legend of the workload columns, once at the end."""
-        if not any("runs" in row for row in self.rows):
-            return
-        print()
-        for name, meaning in COLUMNS.items():
-            if meaning:
-                print(f"{name:>10}  {meaning}")
+        for key, columns in (("runs", COLUMNS), ("latency_runs", LATENCY_COLUMNS)):
+            if not any(key in row for row in self.rows):
+                continue
+            print()
+            for name, meaning in columns.items():
+                if meaning:
+                    print(f"{name:>10}  {meaning}")
 
     def contents(self):
         return {"processors": os.cpu_count(), "rows": self.rows, "failures": self.failures}

@@ -4,6 +4,8 @@ import os
 import subprocess
 
 MIB = 1 << 20
+# ext4 reserves no blocks for root, and does not initialize its tables in the background after the mount.
+FORMAT_OPTIONS = {"ext4": ["-m", "0", "-E", "lazy_itable_init=0"], "xfs": []}
 
 
 def mount_skip_reason():
@@ -16,16 +18,16 @@ def mount_skip_reason():
 
 
 class SmallDisk:
-    """A small ext4 file system that is loop-mounted on a directory."""
+    """A small ext4 or XFS file system that is loop-mounted on a directory. XFS needs at least 300 MiB."""
 
-    def __init__(self, directory, mebibytes=64):
+    def __init__(self, directory, mebibytes=64, file_system="ext4", image=None):
         self.directory = directory
-        self.image = directory + ".img"
+        self.image = image or directory + ".img"
         self.ballast = os.path.join(directory, "ballast")
         os.makedirs(directory)
         with open(self.image, "wb") as file:
             file.truncate(mebibytes * MIB)
-        subprocess.run(["mkfs.ext4", "-q", "-m", "0", self.image], check=True)
+        subprocess.run([f"mkfs.{file_system}", "-q", *FORMAT_OPTIONS[file_system], self.image], check=True)
         subprocess.run(["mount", "-o", "loop", self.image, directory], check=True)
 
     def fill(self, leave=0):

@@ -1,0 +1,192 @@
+"""Measures latency with the workload shapes of the OpenMessaging benchmark, at rates that fit a small machine.
+
+Three nodes replicate keyed 1 KiB records with acks=all and linger.ms=1. Each node has its own loop-mounted file system.
+Each shape runs on Martlet with and without syncs. If KAFKA_HOME is set, it also runs on Apache Kafka with its defaults
+and with flush.messages=1. All latencies count from a record's scheduled send time.
+"""
+
+import contextlib
+import functools
+import os
+import shutil
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass, replace
+from typing import NamedTuple
+
+from apache_kafka import KAFKA, MARTLET, ComparedCluster, distribution, warm_up
+from cells import Load
+from loads import evict, prepared_topic, send
+from support.cluster import many_descriptors
+from support.storage.small_disk import SKIP_REASON, SmallDisk
+
+WRITE_LIMIT_FILE = "/sys/fs/cgroup/blkio/blkio.throttle.write_iops_device"
+DISK_MEBIBYTES = 8_192
+BASE = Load(
+    way="echo",
+    client="librdkafka",
+    partitions=100,
+    nodes=3,
+    replication=3,
+    acks="all",
+    linger=1,
+    rate=2_000,
+    arguments=("keyed=1", "socket.nagle.disable=true"),
+)
+# The name of each system's configuration without and with syncs.
+SYSTEMS = {MARTLET: ("martlet, not synced", "martlet"), KAFKA: ("kafka", "kafka, flush.messages=1")}
+# The estimated seconds in which a topic is created, prepared and deleted.
+SETUP_SECONDS = 10
+
+
+@dataclass(frozen=True)
+class Disk:
+    file_system: str
+    # The limit on the writes per second of each node's disk, or 0 for no limit.
+    write_limit: int = 0
+
+    @property
+    def name(self):
+        return f"{self.file_system}, " + (f"{self.write_limit:,} writes/s" if self.write_limit else "no limit")
+
+    def missing_prerequisite(self):
+        """Returns the reason why this disk cannot be created, or None if it can."""
+        if not shutil.which(f"mkfs.{self.file_system}"):
+            return f"mkfs.{self.file_system} is not installed"
+        if self.write_limit and not os.path.exists(WRITE_LIMIT_FILE):
+            return "the limit on writes needs the blkio controller of cgroup v1"
+        return SKIP_REASON
+
+
+class Shape(NamedTuple):
+    # The parameter that differs from BASE, and its value.
+    axis: str
+    value: int
+    load: Load
+    # The number of records that a second consumer reads from disk while the load runs.
+    backlog: int = 0
+
+    @property
+    def name(self):
+        return f"{self.value:,} {self.axis.removesuffix('s') if self.value == 1 else self.axis}"
+
+
+# An ordinary cloud volume allows 3,000 writes per second.
+DISKS = [Disk(file_system, limit) for file_system in ("ext4", "xfs") for limit in (0, 3_000)]
+SHAPES = [
+    *(Shape("partitions", count, replace(BASE, partitions=count)) for count in (1, 6, 100, 1_000, 10_000)),
+    *(Shape("producers", count, replace(BASE, clients=count)) for count in (1, 10, 100)),
+    *(Shape("records/s", rate, replace(BASE, rate=rate, clients=4)) for rate in (1_000, 5_000, 10_000, 20_000)),
+    Shape("MB of cold backlog", 512, replace(BASE, partitions=16), backlog=500_000),
+]
+
+
+class ClusterOnDisks:
+    """A running cluster of one system whose log directories are on disks of one kind."""
+
+    def __init__(self, stack, implementation, disk):
+        self.disk = disk
+        self.side = ComparedCluster(implementation, BASE.nodes)
+        stack.enter_context(self.side.cluster)
+        images = os.path.join(self.side.cluster.directory, "images")
+        os.mkdir(images)
+        if disk.write_limit:
+            # The images are in memory, so that the limit is the only delay.
+            subprocess.run(["mount", "-t", "tmpfs", "-o", "size=100%", "none", images], check=True)
+            stack.callback(subprocess.run, ["umount", "-l", images], check=False)
+        self.mounts = []
+        for node in self.side.nodes:
+            image = os.path.join(images, str(node.number))
+            self.mounts.append(SmallDisk(node.log_dirs[0], DISK_MEBIBYTES, disk.file_system, image))
+            stack.callback(self.mounts[-1].unmount)
+            # Kafka does not start if a log directory contains a directory that is not a log.
+            shutil.rmtree(os.path.join(node.log_dirs[0], "lost+found"), ignore_errors=True)
+        self.side.cluster.start()
+
+    @contextlib.contextmanager
+    def write_limit(self):
+        """Limits the writes of the disks. Topics are created, filled and deleted without the limit."""
+        self._set_write_limit(self.disk.write_limit)
+        try:
+            yield
+        finally:
+            self._set_write_limit(0)
+
+    def _set_write_limit(self, limit):
+        for mount in self.mounts if self.disk.write_limit else []:
+            device = os.stat(mount.directory).st_dev
+            with open(WRITE_LIMIT_FILE, "w") as file:
+                file.write(f"{os.major(device)}:{os.minor(device)} {limit}")
+
+    def settle(self):
+        """Writes the dirty data of the preparation, so that it does not disturb the measurement."""
+        subprocess.run(["sync", "--file-system", *(mount.directory for mount in self.mounts)], check=True)
+
+    def evict(self, topic):
+        """Evicts the topic's files and the disks' images from the page cache."""
+        evict([mount.directory for mount in self.mounts], topic)
+        for mount in self.mounts:
+            with open(mount.image, "rb") as image:
+                os.posix_fadvise(image.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+
+
+def measure_shape(cluster, shape, load, topic, options):
+    """Runs one shape on a new topic, and returns the figures of each run."""
+    servers, programs = cluster.side.servers, options.programs
+    reader = replace(load, way="fetch", rate=0, records=shape.backlog)
+    runs = []
+    with prepared_topic(cluster.side, load, topic, programs), ThreadPoolExecutor(1) as thread:
+        # A workload with a rate first writes a record to every partition, which creates the partition's files.
+        send(replace(reader if shape.backlog else replace(load, records=1), way="produce"), servers, topic, programs)
+        for _ in range(options.runs):
+            cluster.settle()
+            if shape.backlog:
+                cluster.evict(topic)
+            with cluster.write_limit():
+                reading = thread.submit(send, reader, servers, topic, programs) if shape.backlog else None
+                done = send(load, servers, topic, programs)
+                figures = {"records/s": load.records / done["seconds"]}
+                if reading:
+                    figures["read MB/s"] = reader.volume * 1e3 / reading.result()["seconds"]
+            for kind, key in (("ack", "publish_percentiles"), ("e2e", "percentiles")):
+                figures |= {f"{kind} p{name}": ms for name, ms in done[key].items()}
+            runs.append(figures)
+    return runs
+
+
+def measure(implementation, disk, shapes, options):
+    """Measures the shapes on one system and one kind of disk. A shape that fails does not stop the other shapes."""
+    with many_descriptors(), contextlib.ExitStack() as stack:
+        cluster = ClusterOnDisks(stack, implementation, disk)
+        if implementation == KAFKA:
+            load = replace(BASE, rate=10_000, records=100_000)
+            warm_up(cluster.side, [load], options.warm_up, options.programs)
+        for index, shape in enumerate(shapes):
+            for is_durable, system in zip((False, True), SYSTEMS[implementation]):
+                name = f"{disk.name}: {shape.name}"
+                load = replace(shape.load, durable=is_durable, records=shape.load.rate * options.seconds)
+                try:
+                    runs = measure_shape(cluster, shape, load, f"shape-{index}-{int(is_durable)}", options)
+                except (AssertionError, subprocess.TimeoutExpired) as error:
+                    options.report.failed(f"{name} ({system})", error)
+                    continue
+                options.report.latencies(name, system, runs, point=(disk.name, shape.axis, shape.value))
+
+
+def plan(options):
+    """Returns the parts of the benchmark as (name, estimated seconds, function)."""
+    implementations = [MARTLET, KAFKA] if distribution.HOME else [MARTLET]
+    tasks = []
+    for disk in DISKS:
+        shapes = [shape for shape in SHAPES if options.cell in f"{disk.name}: {shape.name}"]
+        if not shapes:
+            continue
+        if reason := disk.missing_prerequisite():
+            options.report.failed(disk.name, reason)
+            continue
+        for implementation in implementations:
+            seconds = 2 * len(shapes) * (SETUP_SECONDS + options.runs * options.seconds)
+            seconds += options.warm_up if implementation == KAFKA else 0
+            task = functools.partial(measure, implementation, disk, shapes, options)
+            tasks.append((f"{implementation} on {disk.name}", seconds, task))
+    return tasks
