@@ -12,6 +12,7 @@ struct CommittedLog {
     /// The end offset of the records that the invariant checker never read, because they were committed and deleted in
     /// the same event loop iteration.
     var unseenEnd = Offset.zero
+    var isCompacted: Bool { records != nil }
     /// The leader epoch of the last committed batch.
     var lastEpoch: LeaderEpoch? { fingerprints.last?.leaderEpoch }
 

@@ -12,6 +12,13 @@ extension PartitionInvariants {
         guard !track.isVolatile, !track.corruptReplicas.contains(node),
             !track.removedReplicas.contains(node), before.directory == after.directory
         else { return }
+        // A replica that lacks committed records of a compacted log may rebuild that log (decision 0350).
+        if track.committed.isCompacted, after.logEndOffset == after.logStartOffset,
+            before.logEndOffset < track.committed.end
+        {
+            track.replicatedEnds[node] = nil
+            return
+        }
         // If the node's disk was replaced or restored, only its own high watermark shows which records it has.
         let replicated = exempted.contains(node) ? .zero : track.replicatedEnds[node] ?? .zero
         let intactEnd = min(

@@ -13,6 +13,8 @@ struct FollowerProgress: Equatable, Sendable {
     private var leaderEndAtLastFetch: Offset = .zero
     /// The follower's log start offset, or `.none` before its first fetch.
     var logStart = Offset.none
+    /// The follower's copy of the whole log, until that copy is complete.
+    var copy: LogCopy?
 
     /// Creates the progress of a follower. The follower initially counts as caught up, so that it has the full maximum
     /// lag time to send its first fetch.

@@ -21,6 +21,8 @@ public struct FollowerReplica: Sendable {
     public private(set) var logEnd: Offset
     /// The offset below which records may be acknowledged to the leader. It is the next fetch offset.
     public private(set) var acknowledgedEnd: Offset
+    /// The copy that began with an empty log in this leader epoch, until that copy is complete.
+    private var copy: LogCopy?
 
     public init(
         state: ReplicaAssignmentState, logEnd: Offset, acknowledgedEnd: Offset,
@@ -40,6 +42,30 @@ public struct FollowerReplica: Sendable {
     public mutating func appended(upTo end: Offset) {
         precondition(end >= logEnd, "an append must not shorten the log")
         logEnd = end
+    }
+
+    /// Records that fetched batches have arrived. Returns true if they belong to an uninterrupted copy of the whole
+    /// log. Only such a copy may include a range from which compaction has removed records (decision 0350).
+    ///
+    /// - Parameter deleteRetention: The topic's `delete.retention.ms`.
+    public mutating func continueCopy(isLogEmpty: Bool, deleteRetention: Duration, now: Instant)
+        -> Bool
+    {
+        if isLogEmpty {
+            copy = LogCopy(from: logEnd, now: now)
+        } else if copy?.isUninterrupted(deleteRetention: deleteRetention, now: now) == true {
+            copy?.advanced(to: logEnd, now: now)
+        } else {
+            copy = nil
+        }
+        return copy != nil
+    }
+
+    /// Ends the copy if the log has reached the leader's high watermark and has a record of the current leader epoch.
+    /// The leader ends the copy at the next fetch. The high watermark alone is not enough, because a restarted leader
+    /// may have compacted records above its high watermark.
+    public mutating func endCopyIfComplete(leaderHighWatermark: Offset, lastEpoch: LeaderEpoch?) {
+        if logEnd >= leaderHighWatermark, lastEpoch == leaderEpoch { copy = nil }
     }
 
     /// Advances the follower's fetch offset to `end`, which acknowledges the records below it to the leader.

@@ -104,7 +104,8 @@ public struct LeaderReplica: Sendable {
     /// Processes a follower's fetch at `offset`, which acknowledges that all records below it are on the follower's
     /// disk.
     ///
-    /// `isEligible` is true if the metadata lists the broker with this epoch as unfenced and not shutting down.
+    /// `isEligible` is true if the follower may join the ISR: the metadata lists the broker with this epoch as unfenced
+    /// and not shutting down, and the follower has deleted the records below the leader's log start offset.
     public mutating func followerFetched(
         _ follower: BrokerID, brokerEpoch: BrokerEpoch, from offset: Offset, isEligible: Bool,
         now: Instant
@@ -132,6 +133,21 @@ public struct LeaderReplica: Sendable {
     public mutating func followerReported(_ follower: BrokerID, logStart: Offset) {
         guard let index = followers.firstIndex(where: { $0.id == follower }) else { return }
         followers[index].logStart = logStart
+    }
+
+    /// Tracks the copy of a follower that has just fetched. The copy begins with a fetch for an empty log, and ends
+    /// when the follower has reached the high watermark and has a record of this leader epoch.
+    public mutating func trackCopy(of follower: BrokerID, isLogEmpty: Bool, now: Instant) {
+        guard let index = followers.firstIndex(where: { $0.id == follower }),
+            let end = followers[index].acknowledgedEnd
+        else { return }
+        if end >= highWatermark, end > epochStart {
+            followers[index].copy = nil
+        } else if isLogEmpty, end < max(highWatermark, epochStart) {
+            followers[index].copy = LogCopy(from: end, now: now)
+        } else {
+            followers[index].copy?.advanced(to: end, now: now)
+        }
     }
 
     /// Proposes adding a follower to the ISR once it has reached both the high watermark and the start of this leader
@@ -284,14 +300,32 @@ public struct LeaderReplica: Sendable {
         followers.filter { isAlive($0.id) }.reduce(own) { min($0, $1.logStart) }
     }
 
-    /// Selects the preferred read replica for a consumer (KIP-392). Among the followers in the consumer's rack that
-    /// have `offset`, it prefers the highest end offset, then the most recently caught up. Returns nil if there is
-    /// none.
+    /// Returns true if the controller may elect `follower` without another fetch. Below `min.insync.replicas`, any
+    /// follower may be an eligible leader replica (KIP-966).
+    public func mayBeElected(_ follower: BrokerID) -> Bool {
+        !hasEnoughInSync || inMaximalISR(follower) || pendingRemovals.contains(follower)
+    }
+
+    /// Returns true if a follower is copying the whole log. Compaction must then retain all tombstones and transaction
+    /// markers, because the follower may already have copied the records that they cancel (decision 0350).
+    ///
+    /// - Parameter deleteRetention: The topic's `delete.retention.ms`.
+    public func isAwaitingCopy(deleteRetention: Duration, now: Instant) -> Bool {
+        followers.contains {
+            $0.copy?.isAwaited(deleteRetention: deleteRetention, now: now) == true
+        }
+    }
+
+    /// Selects the preferred read replica for a consumer (KIP-392). Among the in-sync followers in the consumer's rack
+    /// that have `offset`, it prefers the highest end offset, then the most recently caught up. Returns nil if there is
+    /// none. A follower outside the ISR may still have records that the other replicas have deleted.
     public func preferredReadReplica(holding offset: Offset, isInSameRack: (BrokerID) -> Bool)
         -> BrokerID?
     {
         let holders = followers.filter { follower in
-            guard let end = follower.acknowledgedEnd else { return false }
+            guard let end = follower.acknowledgedEnd, inSyncReplicas.contains(follower.id) else {
+                return false
+            }
             return end >= offset && follower.logStart <= offset && isInSameRack(follower.id)
         }
         // Ties go to the lowest id, so that all consumers of a rack read from the same page cache.

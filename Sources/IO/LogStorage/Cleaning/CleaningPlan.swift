@@ -14,6 +14,8 @@ public struct CleanerConfig: Hashable, Sendable {
     public var maxCompactionLag: Duration?
     /// `delete.retention.ms`: how long compaction retains tombstones and transaction markers.
     public var deleteRetention: Duration = .hours(24)
+    /// If true, compaction also retains the tombstones and transaction markers whose delete horizon has passed.
+    public var ignoresDeleteHorizons = false
 
     public init() {}
 }
@@ -74,7 +76,7 @@ struct CleaningPlan: Sendable {
     let producers: [ProducerID: CompactionBatchFilter.LastProducerRecord]
     let epochs: LeaderEpochCache
     let configuration: LogConfiguration
-    let deleteRetention: Duration
+    let rules: CleanerConfig
     let resources: CleanerResources
     let now: Timestamp
 
@@ -85,7 +87,11 @@ struct CleaningPlan: Sendable {
 
     /// The delete horizon for tombstones that are compacted for the first time in this compaction round.
     var horizon: Timestamp {
-        let (time, overflow) = now.rawValue.addingReportingOverflow(deleteRetention.inMilliseconds)
+        let retention = rules.deleteRetention.inMilliseconds
+        let (time, overflow) = now.rawValue.addingReportingOverflow(retention)
         return Timestamp(overflow ? .max : time)
     }
+
+    /// The time with which the compaction compares the delete horizons.
+    var expiryTime: Timestamp { rules.ignoresDeleteHorizons ? Timestamp(.min) : now }
 }

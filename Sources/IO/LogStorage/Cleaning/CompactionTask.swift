@@ -204,7 +204,7 @@ struct CompactionTask: SegmentRewriteTask {
         var scanner = try scanner(source, position)
         let filter = CompactionBatchFilter(
             map: map, producers: plan.producers, epochStarts: plan.epochStarts,
-            horizon: plan.horizon, now: plan.now, end: outcome.cleanedUpTo)
+            horizon: plan.horizon, now: plan.expiryTime, end: outcome.cleanedUpTo)
         let before = outcome.bytesWritten
         while scanner.position - position < Self.stepSize, let header = try scanner.header() {
             try check(header, in: source)

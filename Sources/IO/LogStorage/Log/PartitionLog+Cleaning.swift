@@ -87,7 +87,7 @@ extension PartitionLog {
             producers: lastProduced,
             epochs: epochs,
             configuration: configuration,
-            deleteRetention: rules.deleteRetention, resources: resources, now: now)
+            rules: rules, resources: resources, now: now)
         let job = SegmentRewriteJob(CompactionTask(plan, on: fileSystem), on: fileSystem)
         cleaning = job
         return job

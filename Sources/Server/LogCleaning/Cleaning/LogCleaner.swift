@@ -119,7 +119,8 @@ final class LogCleaner {
     }
 
     private func begin(_ partition: Partition, _ dirtiness: LogToClean) {
-        guard let rules = partition.settings.cleaning else { return }
+        guard var rules = partition.settings.cleaning else { return }
+        rules.ignoresDeleteHorizons = partition.isAwaitingCopy
         let settings = context.brokerSettings
         let entropy = context.node.world.entropy
         let loadFactor = settings.number("log.cleaner.io.buffer.load.factor")

@@ -55,6 +55,10 @@ extension Partition {
         guard offset >= .zero, offset <= highWatermark else {
             return DeleteRecordsResult(error: .offsetOutOfRange)
         }
+        // The records would return if a replica that cannot learn of the deletion became the leader (decision 0350).
+        guard offset <= log.earliestOffset || !isElectableReplicaDown else {
+            return DeleteRecordsResult(error: .notEnoughReplicas)
+        }
         do throws(LogError) {
             try deleteRecordsAsLeader(below: offset)
         } catch {
@@ -93,16 +97,27 @@ extension Partition {
         if follower != nil { replicaManager.followerListener?.followerOffsetsChanged(self) }
     }
 
-    /// The lowest durable log start offset among the live replicas, or -1 if one of them has not reported it yet.
+    /// The lowest durable log start offset among the replicas that are live or may be elected. It is -1 if one of
+    /// these replicas has not reported its offset yet.
     var lowWatermark: Offset {
         guard let leader else { return .none }
         return leader.lowestLogStart(own: log.durableLogStartOffset) { id in
-            context.image.broker(id)?.isFenced == false
+            isLive(id) || leader.mayBeElected(id)
         }
     }
 
+    /// True if the ISR is below `min.insync.replicas` while a replica is down. That replica may be in the ELR.
+    private var isElectableReplicaDown: Bool {
+        leader?.hasEnoughInSync == false
+            && assigned.replicas.contains { $0 != context.nodeID && !isLive($0) }
+    }
+
+    private func isLive(_ broker: BrokerID) -> Bool {
+        context.image.broker(broker)?.isFenced == false
+    }
+
     /// Completes the DeleteRecords requests whose offset the low watermark has reached. Called when a follower fetches,
-    /// a broker changes state, or tiered storage has recorded the log start offset.
+    /// a broker or the ISR changes, or tiered storage has recorded the log start offset.
     package func finishDeletions() {
         guard !deletionWaiters.isEmpty, recordLogStartRemotely() else { return }
         let low = lowWatermark

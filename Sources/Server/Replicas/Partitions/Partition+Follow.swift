@@ -87,9 +87,7 @@ extension Partition {
         syncIfNeeded()
     }
 
-    private func restartLog(at offset: Offset, movingSegmentsTo destination: String?)
-        throws(LogError)
-    {
+    func restartLog(at offset: Offset, movingSegmentsTo destination: String?) throws(LogError) {
         try log.truncateFully(
             andStartAt: offset, now: context.loop.wallTime, movingSegmentsTo: destination)
         logRestarted(at: offset)
@@ -110,6 +108,8 @@ extension Partition {
     /// Applies the high watermark and log start offset from the leader's fetch response.
     func applyLeaderHighWatermark(_ leaderHighWatermark: Offset, logStart: Offset) {
         isLogEndConfirmed = leaderHighWatermark <= log.logEndOffset || isLogEndConfirmed
+        follower?.endCopyIfComplete(
+            leaderHighWatermark: leaderHighWatermark, lastEpoch: log.latestEpoch)
         if follower?.applyLeaderHighWatermark(leaderHighWatermark) == true { highWatermarkMoved() }
         guard logStart > log.earliestOffset, logStart <= highWatermark else { return }
         do throws(LogError) {

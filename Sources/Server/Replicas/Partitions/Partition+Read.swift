@@ -76,12 +76,15 @@ extension Partition {
             let outcome = leader?.followerFetched(
                 follower, brokerEpoch: brokerEpoch, from: target.fetchOffset,
                 isEligible: !target.isFollowerDiskFull
+                    && max(target.logStartOffset, .zero) >= log.earliestOffset
                     && replicaManager.isEligibleForISR(follower, brokerEpoch),
                 now: context.loop.now)
         else { return nil }
         switch outcome {
         case .recorded(let moved, let change):
             leader?.followerReported(follower, logStart: target.logStartOffset)
+            let isLogEmpty = target.fetchOffset <= max(target.logStartOffset, log.earliestOffset)
+            leader?.trackCopy(of: follower, isLogEmpty: isLogEmpty, now: context.loop.now)
             finishDeletions()
             if let change { replicaManager.propose(change, for: self) }
             if target.isFollowerDiskFull, let change = leader?.followerDiskIsFull(follower) {

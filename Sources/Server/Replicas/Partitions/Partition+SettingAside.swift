@@ -21,6 +21,8 @@ extension Partition {
         let impact: SetAsideImpact?
         /// The first offset to remove, or nil if the whole log is removed.
         let offset: Offset?
+        /// The log end offset at which a new copy replaces the records. Nil if the records stay until they expire.
+        var replacementEnd: Offset?
 
         fileprivate func tail(of log: PartitionLog) throws(LogError) -> LogTail? {
             guard let offset else { return log.wholeLog }
@@ -89,6 +91,9 @@ extension Partition {
                     try removal.tail(of: log) == tail
                 {
                     try remove(task.destination)
+                    if let end = removal.replacementEnd {
+                        replacedLogs.append(ReplacedLog(task: task, directory: directory, end: end))
+                    }
                     context.node.log.recordsSetAside(task.entry)
                     context.node.setAside.requestScan()
                 } else {
@@ -126,11 +131,12 @@ extension Partition {
         resumeAfterSettingAside(after: Self.setAsideRetryBackoff)
     }
 
-    /// Removes an entry whose records have stayed in the log.
-    private func discard(_ task: SetAsideCopyTask, in directory: LogDirectoryHandle) {
+    /// Removes an entry whose records have stayed in the log, or have been fetched again.
+    func discard(_ task: SetAsideCopyTask, in directory: LogDirectoryHandle) {
         directory.background.perform { [node = context.node] in
             do throws(FileError) {
                 try task.store.remove(task.entry)
+                node.setAside.requestScan()
             } catch {
                 node.log.warn("setAsideDiscardFailed", ["id": task.entry.id, "cause": error])
             }

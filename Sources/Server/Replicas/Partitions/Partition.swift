@@ -31,6 +31,8 @@ package final class Partition {
     var isSwappingLog = false
     /// True while records are being set aside before a truncation.
     var isSettingAside = false
+    /// The former logs of this replica that a rebuild has not replaced yet.
+    var replacedLogs: [ReplacedLog] = []
     var truncationClassifier: TruncationClassifier
     package unowned let replicaManager: ReplicaManager
     package let context: ShardContext
@@ -191,6 +193,7 @@ package final class Partition {
                 leader?.stateChanged(state, isResponse: isFromResponse, now: context.loop.now)
                 ?? false
             if moved { highWatermarkMoved() }
+            finishDeletions()
             // Another state change has superseded the pending proposal, so propose it again.
             if let change = leader?.recoveryFinished() { replicaManager.propose(change, for: self) }
             return
@@ -343,6 +346,7 @@ package final class Partition {
             }
         } else if follower != nil {
             follower?.acknowledged(upTo: min(end, log.logEndOffset))
+            if !replacedLogs.isEmpty { removeReplacedLogs(below: min(end, log.logEndOffset)) }
             replicaManager.followerListener?.followerAdvanced(self)
         }
     }

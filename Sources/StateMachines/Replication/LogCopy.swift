@@ -1,0 +1,40 @@
+internal import Model
+
+/// The progress of a follower that copies the leader's log from the start, in one leader epoch (decision 0350).
+///
+/// A follower that fetches a range from which compaction has removed records cannot know whether those records were
+/// tombstones or transaction markers. The follower's older records may therefore be deleted or aborted without its
+/// knowledge. Such a range is safe only as part of a copy that began with an empty log, because the leader retains
+/// its tombstones and markers while that copy advances. The leader and the follower each track the copy.
+struct LogCopy: Equatable, Sendable {
+    /// The shortest time for which a leader waits for a copy that does not advance.
+    private static let pauseMin = Duration.seconds(600)
+
+    private var end: Offset
+    private var advancedAt: Instant
+
+    /// Starts to track the copy of a follower whose empty log ends at `end`.
+    init(from end: Offset, now: Instant) {
+        self.end = end
+        advancedAt = now
+    }
+
+    /// Records that the follower's log ends at `offset`.
+    mutating func advanced(to offset: Offset, now: Instant) {
+        guard offset != end else { return }
+        (end, advancedAt) = (offset, now)
+    }
+
+    /// Returns true if the leader must still retain its tombstones and transaction markers for this copy.
+    ///
+    /// - Parameter deleteRetention: The topic's `delete.retention.ms`.
+    func isAwaited(deleteRetention: Duration, now: Instant) -> Bool {
+        now - advancedAt <= max(Self.pauseMin, deleteRetention)
+    }
+
+    /// Returns true if the follower can rely on the leader's retention of tombstones and transaction markers. The
+    /// follower allows half of the leader's pause, because it learns of each step later than the leader.
+    func isUninterrupted(deleteRetention: Duration, now: Instant) -> Bool {
+        now - advancedAt <= max(Self.pauseMin, deleteRetention) / 2
+    }
+}
