@@ -12,6 +12,8 @@ struct ReplicaVerification: Sendable {
         let replicas: [BrokerID]
         let isCompacted: Bool
         let isTiered: Bool
+        /// The age in milliseconds below which retention deletes no record. Nil if the topic has a size limit.
+        let retainedMilliseconds: Int64?
     }
 
     /// The verification result of one partition.
@@ -19,6 +21,8 @@ struct ReplicaVerification: Sendable {
         /// The compared offset range.
         var range: Range<Offset> = Offset.zero..<Offset.zero
         var compared: [BrokerID] = []
+        /// The local log start offset and the high watermark of each compared replica.
+        var bounds: [Range<Offset>] = []
         /// The descriptions of the problems that were found in the partition's replicas.
         var findings: [String] = []
     }
@@ -32,7 +36,7 @@ struct ReplicaVerification: Sendable {
     /// The timeout of one request to a replica.
     private static let responseTimeout = Duration.seconds(10)
     /// How long to wait for followers to learn the high watermark.
-    private static let followerCatchUpTimeout = Duration.seconds(2)
+    static let followerCatchUpTimeout = Duration.seconds(2)
     private static let followerRetryBackoff = Duration.milliseconds(50)
     /// The maximum number of times that a partition's verification restarts because retention has deleted offsets that
     /// were not compared yet.
@@ -83,9 +87,13 @@ struct ReplicaVerification: Sendable {
         for attempt in 0...Self.restartsMax {
             await findRange(plan, &outcome)
             guard !outcome.compared.isEmpty else { break }
-            do {
+            do throws(ReadFailure) {
                 if let found = try await compare(plan, outcome, &progress) {
                     outcome.findings.append("offset \(found.offset.rawValue): \(found.message)")
+                } else if let finding = try await compareViews(plan) {
+                    outcome.findings.append(finding)
+                } else if let finding = try await compareStarts(plan, outcome) {
+                    outcome.findings.append(finding)
                 }
                 break
             } catch {
@@ -102,13 +110,13 @@ struct ReplicaVerification: Sendable {
 
     /// Finds the range to compare, from the highest local log start offset to the lowest high watermark. Followers
     /// learn the high watermark with a delay, so this method retries for up to `followerCatchUpTimeout`.
-    private func findRange(_ plan: PartitionTarget, _ outcome: inout Outcome) async {
+    func findRange(_ plan: PartitionTarget, _ outcome: inout Outcome) async {
         let begin = SystemClock.monotonic()
         var wanted: Offset?
         while true {
             outcome = Outcome()
             let found = await bounds(plan, &outcome)
-            outcome.range = Self.intersection(found)
+            (outcome.bounds, outcome.range) = (found, Self.intersection(found))
             wanted = wanted ?? found.map(\.upperBound).max()
             guard let wanted, outcome.range.upperBound < wanted,
                 SystemClock.monotonic() - begin < Self.followerCatchUpTimeout
@@ -142,7 +150,7 @@ struct ReplicaVerification: Sendable {
     }
 
     /// A failed fetch, with the replica and the cause.
-    private struct ReadFailure: Error {
+    struct ReadFailure: Error {
         let replica: BrokerID
         let cause: ClientError
     }
@@ -167,6 +175,18 @@ struct ReplicaVerification: Sendable {
     private func read(
         _ plan: PartitionTarget, _ replica: BrokerID, _ offset: Offset, _ range: Range<Offset>
     ) async throws(ReadFailure) -> (fingerprints: [ReplicaComparison.Fingerprint], next: Offset) {
+        let (batches, next) = try await fetch(plan, replica, offset, range)
+        do throws(ClientError) {
+            return (try Self.fingerprints(batches, plan, from: range.lowerBound), next)
+        } catch {
+            throw ReadFailure(replica: replica, cause: error)
+        }
+    }
+
+    /// Fetches a replica's batches from `offset` on. Returns the batches and the offset of the next fetch.
+    func fetch(
+        _ plan: PartitionTarget, _ replica: BrokerID, _ offset: Offset, _ range: Range<Offset>
+    ) async throws(ReadFailure) -> (batches: [RecordBatchView], next: Offset) {
         do throws(ClientError) {
             let slice = try await admin.read(
                 plan.partition, at: replica, from: offset, atMost: fetchBytes,
@@ -179,8 +199,7 @@ struct ReplicaVerification: Sendable {
                 }
                 return ([], range.upperBound)
             }
-            let fingerprints = try Self.fingerprints(slice.batches, plan, from: range.lowerBound)
-            return (fingerprints, max(last.nextOffset, offset + 1))
+            return (slice.batches, max(last.nextOffset, offset + 1))
         } catch {
             throw ReadFailure(replica: replica, cause: error)
         }

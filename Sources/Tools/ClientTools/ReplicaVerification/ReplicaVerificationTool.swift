@@ -118,10 +118,21 @@ package enum ReplicaVerificationTool: Tool {
                     partition: name, topicID: topic.id, replicas: partition.replicas,
                     isCompacted: policy.contains("compact"),
                     isTiered: entries.enablesTieredStorage
-                        || statuses[name]?.lacksTopicConfig == true)
+                        || statuses[name]?.lacksTopicConfig == true,
+                    retainedMilliseconds: policy.contains("delete")
+                        ? retainedMilliseconds(entries) : .max)
             }
         }
         return targets
+    }
+
+    /// Returns the age below which a topic's retention deletes no record, or nil if the topic has a size limit.
+    private static func retainedMilliseconds(_ entries: [ConfigEntry]) -> Int64? {
+        func limit(_ name: String) -> Int64? {
+            let value = entries.first { $0.name == name }?.value.flatMap { Int64($0) }
+            return value.flatMap { $0 >= 0 ? $0 : nil }
+        }
+        return limit("retention.bytes") == nil ? limit("retention.ms") ?? .max : nil
     }
 
     /// Queries the leaders for remote records in the partitions of topics that do not enable tiered storage.

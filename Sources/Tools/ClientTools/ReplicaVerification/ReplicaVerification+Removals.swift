@@ -1,0 +1,137 @@
+internal import ClientRuntime
+internal import Model
+internal import Platform
+internal import Records
+internal import ToolKit
+
+/// The checks that no replica serves records which the other replicas have deleted or aborted (decision 0350).
+///
+/// A deletion or a compaction that is in progress also makes the replicas differ. Each check therefore reports only a
+/// difference that a second pass finds again.
+extension ReplicaVerification {
+    /// The maximum number of keys in memory for one replica. The tool reads a log with more keys in several passes.
+    private static let keysMax = 4_000_000
+
+    /// A record that has an effect on `replica`, but not on `other`.
+    private struct ViewDifference: Hashable {
+        let replica: BrokerID
+        let other: BrokerID
+        let record: CommittedView.Mismatch
+
+        var order: (Offset, BrokerID, BrokerID) { (record.offset, replica, other) }
+
+        var finding: String {
+            let cause =
+                record.isOpenTransaction
+                ? "has a transaction without a marker, which has ended on"
+                : "returns this record as the latest value of its key, unlike"
+            return "offset \(record.offset.rawValue): replica \(replica.rawValue) \(cause) replica "
+                + "\(other.rawValue). Consumers see different records when the leader changes."
+        }
+    }
+
+    /// Describes the first difference between the replicas' views of a compacted log. Returns nil if there is none.
+    func compareViews(_ plan: PartitionTarget) async throws(ReadFailure) -> String? {
+        guard plan.isCompacted, plan.replicas.count > 1 else { return nil }
+        var pending = [0...UInt64.max]
+        while let hashes = pending.popLast() {
+            guard let first = try await viewDifferences(plan, hashes) else {
+                let middle = hashes.lowerBound + (hashes.upperBound - hashes.lowerBound) / 2
+                pending += [hashes.lowerBound...middle, middle + 1...hashes.upperBound]
+                continue
+            }
+            guard !first.isEmpty else { continue }
+            let second = try await viewDifferences(plan, hashes) ?? first
+            if let found = first.intersection(second).min(by: { $0.order < $1.order }) {
+                return found.finding
+            }
+        }
+        return nil
+    }
+
+    /// Compares the view of each replica with the view of the first replica. Returns nil if a view has too many keys.
+    private func viewDifferences(_ plan: PartitionTarget, _ hashes: ClosedRange<UInt64>)
+        async throws(ReadFailure) -> Set<ViewDifference>?
+    {
+        var outcome = Outcome()
+        await findRange(plan, &outcome)
+        var model: (replica: BrokerID, view: CommittedView)?
+        var found: Set<ViewDifference> = []
+        for replica in outcome.compared {
+            guard let view = try await view(plan, replica, outcome.range, hashes) else {
+                return nil
+            }
+            guard let model else {
+                model = (replica, view)
+                continue
+            }
+            for record in view.mismatches(with: model.view) {
+                found.insert(ViewDifference(replica: replica, other: model.replica, record: record))
+            }
+            for record in model.view.mismatches(with: view) {
+                found.insert(ViewDifference(replica: model.replica, other: replica, record: record))
+            }
+        }
+        return found
+    }
+
+    private func view(
+        _ plan: PartitionTarget, _ replica: BrokerID, _ range: Range<Offset>,
+        _ hashes: ClosedRange<UInt64>
+    ) async throws(ReadFailure) -> CommittedView? {
+        var view = CommittedView(of: range, keyHashes: hashes)
+        var offset = range.lowerBound
+        while offset < range.upperBound {
+            let (batches, next) = try await fetch(plan, replica, offset, range)
+            for batch in batches {
+                do throws(RecordBatchError) {
+                    try view.add(batch)
+                } catch {
+                    let cause = ClientError.corruptBatch(
+                        plan.partition, offset: batch.baseOffset, reason: "\(error)")
+                    throw ReadFailure(replica: replica, cause: cause)
+                }
+            }
+            // The smallest range of hashes is not split, because its open transactions would remain.
+            if view.count > Self.keysMax, hashes.upperBound - hashes.lowerBound > 1 << 48 {
+                return nil
+            }
+            offset = next
+        }
+        return view
+    }
+
+    /// Describes the records that one replica serves although another replica has deleted them. Returns nil if there
+    /// are none, or if retention explains them, because each replica applies retention by itself.
+    func compareStarts(_ plan: PartitionTarget, _ outcome: Outcome) async throws(ReadFailure)
+        -> String?
+    {
+        guard try await unexplainedStart(plan, outcome) != nil else { return nil }
+        await admin.sleep(for: Self.followerCatchUpTimeout)
+        var later = Outcome()
+        await findRange(plan, &later)
+        guard let (replica, offsets) = try await unexplainedStart(plan, later),
+            offsets.lowerBound < outcome.range.lowerBound
+        else { return nil }
+        return "replica \(replica.rawValue) serves the offsets \(offsets.lowerBound.rawValue) to "
+            + "\(offsets.upperBound.rawValue - 1), which another replica has deleted. To delete them on all "
+            + "replicas, run `martlet delete-records` with the offset \(later.range.lowerBound.rawValue)."
+    }
+
+    private func unexplainedStart(_ plan: PartitionTarget, _ outcome: Outcome)
+        async throws(ReadFailure) -> (replica: BrokerID, offsets: Range<Offset>)?
+    {
+        guard !plan.isTiered, let retainedMilliseconds = plan.retainedMilliseconds else {
+            return nil
+        }
+        for (replica, bounds) in zip(outcome.compared, outcome.bounds) {
+            let extra = bounds.clamped(to: .zero..<outcome.range.lowerBound)
+            guard !extra.isEmpty else { continue }
+            let (batches, _) = try await fetch(plan, replica, extra.upperBound - 1, extra)
+            guard let newest = batches.first?.header.maxTimestamp else { continue }
+            let age = SystemClock.wall().rawValue - max(newest.rawValue, 0)
+            if age < retainedMilliseconds { return (replica, extra) }
+        }
+        return nil
+    }
+}
