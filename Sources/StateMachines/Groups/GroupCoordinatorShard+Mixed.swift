@@ -24,6 +24,12 @@ extension GroupCoordinatorShard {
         _ group: ConsumerGroup, _ request: JoinRequest, _ ticket: RequestTicket,
         _ context: inout GroupEventContext
     ) throws(GroupRequestError) {
+        guard context.settings.consumer.migration != .disabled else {
+            throw GroupRequestError(
+                .inconsistentGroupProtocol,
+                "A classic member cannot join a consumer group, because group.consumer.migration.policy is disabled."
+            )
+        }
         try group.checkCapacity(for: request.memberID, limit: context.settings.consumer.maxSize)
         guard group.supports(request.protocolType, request.protocols),
             let subscription = request.protocols.first.flatMap({

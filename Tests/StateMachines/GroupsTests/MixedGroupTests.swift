@@ -321,6 +321,37 @@ struct MixedGroupTests {
         #expect(fixed.error == .fencedInstanceId)
     }
 
+    @Test func `a classic member cannot join a consumer group if migration is disabled`() throws {
+        let fixture = try fixture()
+        var member = FakeConsumer(id: "new")
+        fixture.sendHeartbeat(&member)
+        var classic = FakeClassicConsumer()
+        fixture.shard.settings.consumer.migration = .disabled
+        fixture.join(&classic)
+        #expect(classic.error == .inconsistentGroupProtocol)
+        fixture.shard.settings.consumer.migration = .upgrade
+        fixture.join(&classic)
+        #expect(fixture.shard.describeConsumer("g")?.members.count == 2)
+    }
+
+    @Test func `a described member has a partition until the member has revoked the partition`()
+        throws
+    {
+        let fixture = try fixture()
+        var (slow, new) = (FakeConsumer(id: "1"), FakeConsumer(id: "2"))
+        fixture.sendHeartbeat(&slow)
+        fixture.sendHeartbeat(&new)
+        // The response to this heartbeat asks the member to revoke three partitions.
+        fixture.sendHeartbeat(&slow)
+        func counts() -> [Int]? {
+            fixture.shard.describeConsumer("g")?.members.map(\.assigned.count)
+        }
+        #expect(counts() == [6, 0])
+        fixture.sendHeartbeat(&slow)
+        fixture.sendHeartbeat(&new)
+        #expect(counts() == [3, 3])
+    }
+
     @Test
     func `a classic group is not upgraded if the policy forbids it or an assignment has user data`()
         throws

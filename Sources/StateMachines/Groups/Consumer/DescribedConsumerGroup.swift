@@ -11,6 +11,7 @@ public struct DescribedConsumerGroup: Equatable, Sendable {
         public let client: GroupClientInfo
         public let topics: [Identifier]
         public let pattern: Identifier?
+        /// The partitions that the member owns, including the partitions that it has not revoked yet.
         public let assigned: PartitionSet
         public let target: PartitionSet
         public let isClassic: Bool
@@ -31,7 +32,7 @@ public struct DescribedConsumerGroup: Equatable, Sendable {
             Member(
                 id: member.id, instanceID: member.instanceID, rackID: member.rackID,
                 epoch: member.epoch, client: member.client, topics: member.topics,
-                pattern: member.pattern, assigned: member.assigned,
+                pattern: member.pattern, assigned: member.assigned.union(member.revoking),
                 target: group.target[member.id] ?? PartitionSet(),
                 isClassic: member.classic != nil)
         }
