@@ -20,6 +20,8 @@ public struct NodeEnvironment: Sendable {
     public var identityProvider: (any IdentityProvider)?
     /// The registered schemas, for topics that validate schema IDs, or nil if the environment has no registry.
     public var schemaDirectory: (any SchemaDirectory)?
+    /// The absolute path of the directory in which relative paths start.
+    public var workingDirectory = "/"
 
     public init(
         fileSystem: any FileSystem, transport: any Transport, entropy: any RandomSource,
@@ -34,5 +36,12 @@ public struct NodeEnvironment: Sendable {
         self.metadataLoop = metadataLoop
         self.controllerListenerLoop = controllerListenerLoop
         self.httpLoop = httpLoop
+    }
+
+    /// Returns `path` as an absolute path without repeated or trailing slashes, which is how Kafka's admin APIs spell a
+    /// log directory. Like Java's `getAbsolutePath`, this method resolves neither `..` nor symbolic links.
+    public func absolutePath(_ path: String) -> String {
+        let full = path.hasPrefix("/") ? path : "\(workingDirectory)/\(path)"
+        return "/" + full.split(separator: "/").joined(separator: "/")
     }
 }

@@ -146,6 +146,9 @@ enum ServerStart {
             controllerListenerLoop: controllerLoop, httpLoop: httpLoop)
         let (http, securityLog) = (CurlHTTPClient(), logging.log("security"))
         world.httpClient = http
+        if configuration.logDirectories.contains(where: { !$0.hasPrefix("/") }) {
+            world.workingDirectory = try HostProcess.workingDirectory()
+        }
         let identityProvider = LinuxIdentityProvider(
             http: http, allowedURLs: JavaOptions.allowedOAuthURLs,
             warn: { securityLog.write(.warn, "credentialRenewalFailed", peer: "", ["cause": $0]) })

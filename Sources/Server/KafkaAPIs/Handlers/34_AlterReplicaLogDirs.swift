@@ -30,7 +30,9 @@ enum AlterReplicaLogDirsHandler {
         var items: [PartitionQuery<ReplicaMove, (TopicPartition, ErrorCode)>.KeyedQuery] = []
         let cordoned = shard.context.brokerSettings.cordonedLogDirs
         for directory in request.dirs {
-            let target = shard.replicaManager.storage.directory(at: directory.path)
+            let target = shard.replicaManager.storage.directories.first {
+                shard.context.node.world.absolutePath($0.path) == directory.path
+            }
             let isCordoned = target.map { !$0.isOffline && cordoned.contains($0.path) } ?? false
             for topic in directory.topics {
                 let id = shard.context.image.topicID(named: topic.name)

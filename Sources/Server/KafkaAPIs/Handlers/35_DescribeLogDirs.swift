@@ -53,6 +53,7 @@ enum DescribeLogDirsHandler {
             response.results = zip(storage.directories, spaces).map { directory, space in
                 var result = result(
                     of: directory, space, replicas.filter { $0.path == directory.path })
+                result.logDir = shard.context.node.world.absolutePath(directory.path)
                 result.isCordoned = result.errorCode == .none && cordoned.contains(directory.path)
                 return result
             }
