@@ -481,10 +481,10 @@ class Protocol(unittest.TestCase):
 
     # Offsets
 
-    def offsets(self, connection, topic, timestamp, version=8, **fields):
+    def offsets(self, connection, topic, timestamp, version=8, replica_id=-1, **fields):
         parts = consumer.ListOffsetsRequest.ListOffsetsTopic
         request = consumer.ListOffsetsRequest(
-            replica_id=-1,
+            replica_id=replica_id,
             isolation_level=0,
             topics=[
                 parts(
@@ -525,6 +525,13 @@ class Protocol(unittest.TestCase):
         for position, version in ((-5, 9), (-6, 11)):
             found = self.offsets(connection, topic, position, version=version)
             self.assertEqual((found.error_code, found.offset, found.leader_epoch), (NONE, -1, -1))
+
+    def test_follower_serves_list_offsets_only_for_the_debugging_replica_id(self):
+        topic = self.topic()
+        leader, _ = self.leader(topic)
+        connection = self.connect(next(number for number in self.cluster.nodes if number != leader))
+        errors = [self.offsets(connection, topic, -1, replica_id=id).error_code for id in (-1, leader, -2)]
+        self.assertEqual(errors, [NOT_LEADER, NOT_LEADER, NONE])
 
     def test_list_offsets_succeeds_on_an_empty_partition(self):
         topic = self.topic()

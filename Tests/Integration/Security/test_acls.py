@@ -188,6 +188,11 @@ class Acls(GroupCase):
         self.addCleanup(reader.close)
         self.assertGreaterEqual(len(self.read([reader], RECORDS)), RECORDS)
 
+    def test_produce_to_an_empty_topic_name_is_authorized_before_the_topic_is_looked_up(self):
+        self.deny("Write", "--topic", "*")
+        with RawClient(self.cluster.port(1)) as connection:
+            self.eventually(lambda: connection.produce("", [(0, b"")])[0]["ErrorCode"] == 29)
+
     def test_create_topics_without_create_acl_gets_an_authorization_error(self):
         from confluent_kafka import KafkaError
         from confluent_kafka.admin import AdminClient, NewTopic

@@ -178,8 +178,10 @@ package enum OffsetLookup {
             lookupResult.error = replicaManager.missingPartitionResult(of: key).error
             return lookupResult
         }
+        // A follower serves the Fetch requests of a leader that repairs its log, but not that leader's ListOffsets.
         let rejection = partition.validateEpochAndRole(
-            currentLeaderEpoch: lookup.currentLeaderEpoch, to: lookup.reader)
+            currentLeaderEpoch: lookup.currentLeaderEpoch,
+            to: lookup.reader.isFollower ? nil : lookup.reader)
         if let rejection {
             lookupResult.error = rejection.error
             return lookupResult

@@ -131,9 +131,20 @@ extension RequestAuthorizer {
     func authorize(
         _ operation: AclOperation, topic name: Identifier, _ id: UUID, _ scope: RequestScope
     ) -> Bool {
-        guard name.isEmpty else { return authorize(operation, .topic, name) }
+        // A version without topic IDs can have an empty name, which is authorized like any other name.
+        guard name.isEmpty, scope.identifiesTopicsByID else {
+            return authorize(operation, .topic, name)
+        }
         guard let known = scope.shard.context.image.topic(TopicID(id)) else { return true }
         return authorize(operation, .topic, known.name)
+    }
+}
+
+extension RequestScope {
+    /// True if this version of a Produce, OffsetCommit or TxnOffsetCommit request identifies topics by ID (KIP-516).
+    fileprivate var identifiesTopicsByID: Bool {
+        let firstVersions: [ApiKey: Int16] = [.produce: 13, .offsetCommit: 10, .txnOffsetCommit: 6]
+        return firstVersions[context.header.apiKey].map { context.version >= $0 } ?? false
     }
 }
 
