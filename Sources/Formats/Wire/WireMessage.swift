@@ -41,6 +41,9 @@ public protocol ResponseMessage: WireMessage {
 
     /// The time in milliseconds for which the client is throttled because it exceeded a quota (KIP-124).
     var throttleTimeMs: Int32 { get set }
+
+    /// Adds every error code of the response to `errors`, like Kafka's `errorCounts`.
+    func collectErrors(into errors: inout ResponseErrors)
 }
 
 extension ResponseMessage {

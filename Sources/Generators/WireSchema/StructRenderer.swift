@@ -88,6 +88,7 @@ struct StructRenderer {
             renderInitialisers(&code)
             renderDecoder(&code)
             renderEncoder(&code)
+            renderErrorCollection(&code)
             if writesJSON { renderJSON(&code) }
             guard isMessage else { return }
             for inner in message.structures {
