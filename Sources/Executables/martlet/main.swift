@@ -1,6 +1,7 @@
 internal import ChildSupervision
 internal import ClientSetup
 internal import Platform
+internal import Telemetry
 internal import ToolKit
 internal import Tools
 
@@ -9,6 +10,14 @@ internal import Tools
 
 HostProcess.openStandardStreams()
 JavaOptions.exportKerberosConfiguration()
+if let name = HostProcess.environment[LogFormat.variable], !name.isEmpty {
+    guard let format = LogFormat(rawValue: name.lowercased()) else {
+        HostProcess.writeError(
+            "\(LogFormat.variable) has the invalid value \(name). Set it to text or json.\n")
+        HostProcess.exit(1)
+    }
+    LogFormat.ofProcess = format
+}
 if let words = Tools.serverArguments(CommandLine.arguments) {
     HostProcess.exit(ServerStart.run(words))
 }

@@ -41,6 +41,33 @@ public final class Log: Sendable {
         output.writeLimited(level, event, peer: peer, fields)
     }
 
+    /// Writes an event whatever the logger's level is. An administrator must not be able to silence the audit log.
+    public func writeAtAnyLevel(_ level: LogLevel, _ event: String, _ fields: LogFields) {
+        output.write(level, event, fields)
+    }
+
+    /// Adds the event of one partition to a summary, which `writeSummaries` writes as one INFO line for all partitions
+    /// with the same event and fields. At the level DEBUG, this method writes the partition's own line instead.
+    ///
+    /// - Parameter totals: The numbers that the summary adds up.
+    /// - Returns: True if no summary was pending. The caller must then call `writeSummaries` after a short delay.
+    public func addToSummary(
+        _ event: String, _ fields: LogFields, partition: String, totals: KeyValuePairs<String, Int>
+    ) -> Bool {
+        guard isEnabled(.debug) else {
+            return isEnabled(.info)
+                && output.addToSummary(event, fields, partition: partition, totals: totals)
+        }
+        var fields = fields
+        fields.append("partition", partition)
+        for (name, value) in totals { fields.append(name, value) }
+        output.write(.debug, event, fields)
+        return false
+    }
+
+    /// Writes the pending summaries of all loggers of the node.
+    public func writeSummaries() { output.writeSummaries() }
+
     public func debug(_ event: String, _ fields: @autoclosure () -> LogFields = [:]) {
         write(.debug, event, fields())
     }

@@ -1,4 +1,5 @@
 internal import Model
+internal import TextFormats
 
 /// The ordered key-value fields of a log event, such as `["partition": partition, "epoch": 7]`.
 public struct LogFields: Sendable, ExpressibleByDictionaryLiteral {
@@ -33,6 +34,20 @@ extension LogFields {
         for (key, value) in pairs {
             line += " \(key)=\(Self.quoted(value))"
         }
+    }
+
+    /// Writes the fields as a JSON object whose values are strings.
+    func write(to json: inout JSONWriter) {
+        json.beginObject()
+        for (key, value) in pairs {
+            json.name(key)
+            let isLong = value.utf8.count > Self.valueMax
+            json.string(
+                isLong
+                    ? String(decoding: value.utf8.prefix(Self.valueMax), as: UTF8.self) + "…"
+                    : value)
+        }
+        json.endObject()
     }
 
     private static func quoted(_ text: String) -> String {

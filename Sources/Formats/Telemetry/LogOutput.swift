@@ -1,13 +1,19 @@
 internal import Model
-internal import TextFormats
+private import Synchronization
 
 /// The output shared by a node's loggers. It adds timestamps, applies rate limits and passes lines to the sink.
 final class LogOutput: Sendable {
     private let clock: @Sendable () -> Timestamp
     private let sink: @Sendable (String) -> Void
+    private let format: LogFormat
     private let limiter = LogRateLimiter()
+    private let summaries = Mutex(PartitionEventSummaries())
 
-    init(clock: @escaping @Sendable () -> Timestamp, sink: @escaping @Sendable (String) -> Void) {
+    init(
+        format: LogFormat, clock: @escaping @Sendable () -> Timestamp,
+        sink: @escaping @Sendable (String) -> Void
+    ) {
+        self.format = format
         self.clock = clock
         self.sink = sink
     }
@@ -19,6 +25,23 @@ final class LogOutput: Sendable {
                 report.level, report.event,
                 ["peer": report.peer, "suppressed": report.count], at: now)
         }
+    }
+
+    /// Adds an event to its summary. Returns true if no summary was pending before.
+    func addToSummary(
+        _ event: String, _ fields: LogFields, partition: String, totals: KeyValuePairs<String, Int>
+    ) -> Bool {
+        let (wasEmpty, isFull) = summaries.withLock { summaries in
+            let wasEmpty = summaries.isEmpty
+            summaries.add(event, fields, partition: partition, totals: totals)
+            return (wasEmpty, summaries.isFull)
+        }
+        if isFull { writeSummaries() }
+        return wasEmpty
+    }
+
+    func writeSummaries() {
+        for (event, fields) in summaries.withLock({ $0.take() }) { write(.info, event, fields) }
     }
 
     func write(_ level: LogLevel, _ event: String, _ fields: LogFields) {
@@ -43,8 +66,6 @@ final class LogOutput: Sendable {
     private func write(
         _ level: LogLevel, _ event: String, _ fields: LogFields, at now: Timestamp
     ) {
-        var line = "\(now.iso8601) \(level.name) \(event)"
-        fields.write(to: &line)
-        sink(line)
+        sink(format.line(level, event, fields, at: now))
     }
 }

@@ -20,11 +20,12 @@ public final class Logging: Sendable {
     private let output: LogOutput
 
     public init(
-        level: LogLevel = .info, clock: @escaping @Sendable () -> Timestamp,
+        level: LogLevel = .info, format: LogFormat = .ofProcess,
+        clock: @escaping @Sendable () -> Timestamp,
         sink: @escaping @Sendable (String) -> Void
     ) {
         state = Mutex(State(rootLevel: level))
-        output = LogOutput(clock: clock, sink: sink)
+        output = LogOutput(format: format, clock: clock, sink: sink)
     }
 
     /// Returns the logger named `name`, creating it if necessary.

@@ -141,16 +141,14 @@ package final class ForwardingManager {
     /// Sends the controller's response frame to the client. The frame is unchanged, unless the client exceeds its
     /// request quota on this broker and the response must report the throttle time.
     private static func relay(_ frame: SharedBytes, to context: RequestContext) {
-        if context.requestThrottleTime > .zero,
-            let type = MessageCatalogue.responses.first(where: {
-                $0.apiKey == context.header.apiKey
-            }),
-            let response = decode(type, frame, version: context.version)
-        {
-            context.respond(response)
-        } else {
-            context.respond(pieces: [.bytes(frame)])
+        let type = MessageCatalogue.responses.first { $0.apiKey == context.header.apiKey }
+        guard let type, let response = decode(type, frame, version: context.version) else {
+            context.recordOutcome(errors: nil)
+            return context.respond(pieces: [.bytes(frame)])
         }
+        guard context.requestThrottleTime == .zero else { return context.respond(response) }
+        context.recordOutcome(response)
+        context.respond(pieces: [.bytes(frame)])
     }
 
     private static func decode<Response: ResponseMessage>(

@@ -69,12 +69,11 @@ package final class GroupCoordinator: Coordinator {
     private func activate(_ bytes: Int, _ took: Duration) {
         coordinatorManager.groupMetrics.recordLoadTime(took: took)
         let counts = stateMachine.groupCounts
-        context.node.log.info(
-            "groupsLoaded",
-            [
-                "partition": key.partition, "epoch": epoch.rawValue,
+        context.logSummarized(
+            "groupsLoaded", partition: "\(InternalTopics.offsets)-\(key.partition)",
+            totals: [
                 "groups": counts.groupCount, "offsets": counts.offsets, "bytes": bytes,
-                "took": took,
+                "loadTimeMs": Int(took.inMilliseconds),
             ])
         stateMachine.image = context.image
         perform(stateMachine.loaded(now: context.loop.now, time: context.loop.wallTime))

@@ -55,11 +55,11 @@ final class ShareCoordinator: Coordinator {
 
     private func activate(_ bytes: Int, _ took: Duration) {
         coordinatorManager.shareState.metrics.recordLoadTime(took: took)
-        context.node.log.info(
-            "shareStateLoaded",
-            [
-                "partition": key.partition, "epoch": runtime.log.epoch.rawValue,
-                "sharePartitions": stateMachine.count, "bytes": bytes, "took": took,
+        context.logSummarized(
+            "shareStateLoaded", partition: "\(InternalTopics.shareState)-\(key.partition)",
+            totals: [
+                "sharePartitions": stateMachine.count, "bytes": bytes,
+                "loadTimeMs": Int(took.inMilliseconds),
             ])
         stateMachine.loaded(now: context.loop.now)
         perform([])

@@ -68,12 +68,11 @@ package final class TransactionCoordinator: Coordinator {
 
     private func activate(_ bytes: Int, _ took: Duration) {
         coordinatorManager.transactions.metrics.recordLoadTime(took: took)
-        context.node.log.info(
-            "transactionsLoaded",
-            [
-                "partition": key.partition, "epoch": epoch.rawValue,
+        context.logSummarized(
+            "transactionsLoaded", partition: "\(InternalTopics.transactions)-\(key.partition)",
+            totals: [
                 "ids": stateMachine.transactions.count, "bytes": bytes,
-                "took": took,
+                "loadTimeMs": Int(took.inMilliseconds),
             ])
         perform(stateMachine.loaded(now: context.loop.now, time: context.loop.wallTime))
         abortTransactions(in: context.image.deletedTopicIDs)

@@ -26,11 +26,11 @@ package final class APIDispatcher: RequestHandler {
         let header = context.header
         guard let entry = table.entry(header.apiKey, on: listener.kind) else {
             // ApiVersions gets a response in every version, so only other APIs can fail here.
-            throw .unsupportedRequest(header.apiKey, version: header.requestApiVersion)
+            throw .unsupportedRequest(header, supported: nil)
         }
         guard entry.versions.contains(header.requestApiVersion) || header.apiKey == .apiVersions
         else {
-            throw .unsupportedRequest(header.apiKey, version: header.requestApiVersion)
+            throw .unsupportedRequest(header, supported: entry.versions)
         }
         // The Fetch handler counts its own requests, once it knows whether the sender is a follower.
         if header.apiKey != .fetch {

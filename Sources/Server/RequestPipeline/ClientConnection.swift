@@ -253,7 +253,7 @@ package final class ClientConnection: ConnectionHandler {
         do throws(RequestError) {
             try server.begin(frame, from: self, origin: origin, reservation: reservation)
         } catch {
-            server.recordRejectedRequest(error, peer: peer)
+            server.recordRejectedRequest(error, peer: peer, software: identity.software)
             close()
         }
     }

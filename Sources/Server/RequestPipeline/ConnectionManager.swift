@@ -8,6 +8,7 @@ internal import Telemetry
 /// The state that the client connections of one shard share: admission, SCRAM credentials and forced refreshes.
 package final class ConnectionManager {
     let context: ShardContext
+    let monitor: RequestMonitor
     /// The credentials for SCRAM authentication.
     package var credentials = ScramCredentials()
     package private(set) lazy var clientRefresher = ClientMetadataRefresher(context)
@@ -19,7 +20,10 @@ package final class ConnectionManager {
     private var removable: [UInt64: ClientConnection] = [:]
     private var nextTrackingID: UInt64 = 0
 
-    package init(context: ShardContext) { self.context = context }
+    package init(context: ShardContext) {
+        self.context = context
+        monitor = RequestMonitor(context)
+    }
 
     /// Applies the connection rate quota and the connection limits to a new connection. Returns the reason to reject
     /// it, or nil if it is admitted and counted. Controller listeners have no quotas.

@@ -39,6 +39,10 @@ public final class RequestContext: Sendable {
     /// The request's `request_percentage` accounting, or nil if the client has no such quota.
     package let quota: RequestQuota?
     private let origin: Origin
+    /// The observer of the request's outcome. Nil for the request inside an Envelope, which the broker observes.
+    private let monitor: RequestMonitor?
+    /// True if the earlier requests on the connection have shown that the peer is another node.
+    private let isFromNode: Bool
     private let onRedirect: (@Sendable (SharedBytes?) -> Void)?
     /// The budget to which the request frame is charged until this object is released.
     private let budget: RequestBudget?
@@ -62,8 +66,10 @@ public final class RequestContext: Sendable {
         receivedAt: Instant, origin: Origin,
         onRedirect: (@Sendable (SharedBytes?) -> Void)? = nil, budget: RequestBudget? = nil,
         responseBudget: ResponseBudget? = nil, reservation: ResponseReservation? = nil,
-        quota: RequestQuota? = nil
+        quota: RequestQuota? = nil, monitor: RequestMonitor? = nil, isFromNode: Bool = false
     ) {
+        self.monitor = monitor
+        self.isFromNode = isFromNode
         self.quota = quota
         self.responseBudget = responseBudget
         self.reservation = reservation
@@ -96,6 +102,8 @@ public final class RequestContext: Sendable {
         forwardingID = original.forwardingID
         receivedAt = original.receivedAt
         origin = original.origin
+        monitor = original.monitor
+        isFromNode = original.isFromNode
         onRedirect = original.onRedirect
         budget = nil
         quota = original.quota
@@ -141,6 +149,7 @@ public final class RequestContext: Sendable {
         // Optional chaining would look up the metadata of an optional type for every response.
         var response = response
         if let responseFilter { response = responseFilter.apply(response) }
+        recordOutcome(response)
         if let quota {
             response.throttleTimeMs = max(
                 response.throttleTimeMs, Int32(clamping: quota.throttleTime.inMilliseconds))
@@ -259,7 +268,10 @@ public final class RequestContext: Sendable {
     public func completeWithoutResponse() { deliver(responseFilter == nil ? .none : .close) }
 
     /// Closes the client's connection instead of responding.
-    public func closeConnection() { deliver(.close) }
+    public func closeConnection() {
+        recordOutcome(errors: nil)
+        deliver(.close)
+    }
 
     private func deliver(_ outcome: RequestOutcome) {
         switch origin {
@@ -275,5 +287,38 @@ public final class RequestContext: Sendable {
             precondition(pieces.count == 1, "A forwarded response must be one buffer.")
             wrap(frame.suffix(from: 4))
         }
+    }
+}
+
+// MARK: - The server log
+
+extension RequestContext {
+    private var monitoredRequest: RequestMonitor.Request {
+        .init(
+            header: header, body: body, principal: principal, peer: peer, listener: listener.name,
+            receivedAt: receivedAt)
+    }
+
+    /// Passes the errors in `response` to the `RequestMonitor`. Only a handler that encodes the response itself must call
+    /// this method.
+    package func recordOutcome(_ response: some ResponseMessage) {
+        var errors = ResponseErrors()
+        response.collectErrors(into: &errors)
+        if header.apiKey == .deleteTopics {
+            AuditedActions.collectCommandError(of: response, into: &errors)
+        }
+        recordOutcome(errors: errors)
+    }
+
+    /// Passes the outcome of the request to the `RequestMonitor`. `errors` is nil if the client gets no response.
+    package func recordOutcome(errors: ResponseErrors?) {
+        monitor?.requestCompleted(
+            monitoredRequest, errors: errors, api: header.apiKey, isFromNode: isFromNode)
+    }
+
+    /// Records that a consumer has received no records of `partition`, although the log continues beyond `offset`.
+    package func recordWait(for partition: String, at offset: Offset, cause: String) {
+        monitor?.consumerWaited(
+            monitoredRequest, partition: partition, offset: offset, cause: cause)
     }
 }

@@ -13,8 +13,9 @@ package enum RequestError: Error, Equatable {
     case unknownAPI(Int16)
     /// No rule in `ssl.principal.mapping.rules` matches the subject of the client certificate.
     case unmappedSubject(String)
-    /// The listener does not serve the API, or not in that version.
-    case unsupportedRequest(ApiKey, version: Int16)
+    /// The listener does not serve the API in the request's version. `supported` is nil if the listener does not serve
+    /// the API at all.
+    case unsupportedRequest(RequestHeader, supported: ClosedRange<Int16>?)
 }
 
 /// The dispatcher that decodes request headers and calls the API handlers, like Kafka's `KafkaApis`. Each instance
@@ -84,7 +85,8 @@ package final class RequestDispatcher {
             receivedAt: context.loop.now,
             origin: origin, budget: connection.requestBudget(for: frame),
             responseBudget: responseBudget,
-            reservation: reservation, quota: quota)
+            reservation: reservation, quota: quota, monitor: connectionManager.monitor,
+            isFromNode: connection.isFromNode == true)
         guard let quota else { return try dispatcher.dispatch(request, connection: connection) }
         try quota.measureDispatch { () throws(RequestError) in
             try dispatcher.dispatch(request, connection: connection)
@@ -99,12 +101,16 @@ package final class RequestDispatcher {
             && api != .saslAuthenticate
     }
 
-    func recordRejectedRequest(_ error: RequestError, peer: String) {
+    func recordRejectedRequest(_ error: RequestError, peer: String, software: ClientSoftware?) {
         listenerMetrics.requestRejected()
         if case .malformedBody(_, .tooManyElements) = error { metrics.limitReached(.entries) }
-        context.node.log.write(
-            .warn, "requestRejected", peer: PeerAddress.host(of: peer),
-            ["peer": peer, "listener": listener.name, "cause": error.explanation])
+        var fields: LogFields = ["peer": peer, "listener": listener.name]
+        if case .unsupportedRequest(let header, _) = error {
+            fields.append("client", header.clientID ?? "")
+        }
+        if let software { fields.append("software", "\(software.name) \(software.version)") }
+        fields.append("cause", error.explanation)
+        context.node.log.write(.warn, "requestRejected", peer: PeerAddress.host(of: peer), fields)
     }
 
     /// Logs that the response to a request could not be encoded.
@@ -196,8 +202,14 @@ extension RequestError {
         case .unmappedSubject(let subject):
             "No rule in ssl.principal.mapping.rules matches the certificate subject \(subject)."
         case .unknownAPI(let key): "unknown API key \(key)"
-        case .unsupportedRequest(let api, let version):
-            "This listener does not support \(api) v\(version)."
+        case .unsupportedRequest(let header, nil):
+            "This listener does not support \(header.apiKey) v\(header.requestApiVersion)."
+        case .unsupportedRequest(let header, let supported?):
+            "This listener does not support \(header.apiKey) v\(header.requestApiVersion). "
+                + "It supports v\(supported.lowerBound) to v\(supported.upperBound). "
+                + (header.requestApiVersion < supported.lowerBound
+                    ? "Upgrade the client, or let the client negotiate its versions."
+                    : "Let the client negotiate its versions.")
         }
     }
 }

@@ -65,6 +65,25 @@ extension Controller {
         return ControllerResult([], .nothing)
     }
 
+    /// The reason why a broker's heartbeat deadline has expired. The raw value is the text for the server log.
+    public enum FencingCause: String, Sendable {
+        case connectionLost =
+            "The broker lost its connection and did not reconnect. Its process has probably ended."
+        case noHeartbeat =
+            "The broker has not contacted this controller. Its process may have ended."
+        case heartbeatTimeout =
+            "The broker's heartbeats timed out. Its process is paused or overloaded, or the network is down."
+    }
+
+    /// Returns the reason why the timer task has just fenced `broker`.
+    public func fencingCause(of broker: BrokerID) -> FencingCause {
+        guard let state = active?.liveness.heartbeatState(of: broker) else {
+            return .heartbeatTimeout
+        }
+        if state.lastHeartbeat == nil { return .noHeartbeat }
+        return state.isConnectionLost ? .connectionLost : .heartbeatTimeout
+    }
+
     /// Extends the brokers' session deadlines by `activationGrace` if the controller's timer fired late. This process
     /// may have been paused, and unread heartbeats may be waiting in its sockets.
     private mutating func extendDeadlinesAfterStall(now: Instant) {

@@ -14,8 +14,9 @@ private final class RecordingLogSink: Sendable {
         set { state.withLock { $0.time = newValue } }
     }
     func add(_ line: String) { state.withLock { $0.lines.append(line) } }
-    func logging(_ level: LogLevel = .info) -> Logging {
-        Logging(level: level, clock: { Timestamp(self.time) }, sink: { self.add($0) })
+    func logging(_ level: LogLevel = .info, format: LogFormat = .text) -> Logging {
+        Logging(
+            level: level, format: format, clock: { Timestamp(self.time) }, sink: { self.add($0) })
     }
 }
 
@@ -30,6 +31,52 @@ struct LogTests {
             sink.lines == [
                 "2026-11-21T09:00:00.123Z INFO leaderElected partition=orders-3 epoch=7"
             ])
+    }
+
+    @Test func `a JSON log line is one object in which a value cannot start a new line`() {
+        let sink = RecordingLogSink()
+        sink.logging(format: .json).log("broker").warn(
+            "rejected", ["client": "a\"\nb", "level": 7])
+        let expected =
+            #"{"time":"1970-01-01T00:00:00.000Z","level":"WARN","event":"rejected","#
+            + #""fields":{"client":"a\"\nb","level":"7"}}"#
+        #expect(sink.lines == [expected])
+    }
+
+    @Test func `the same event of many partitions becomes one line that lists user topics first`() {
+        let sink = RecordingLogSink()
+        let log = sink.logging().log("broker")
+        let names = (0..<11).map { "__i-\($0)" } + ["orders-0"]
+        let needsTimer = names.map {
+            log.addToSummary("loaded", ["by": 1], partition: $0, totals: ["bytes": 2])
+        }
+        #expect(needsTimer == [true] + Array(repeating: false, count: 11))
+        _ = log.addToSummary("loaded", ["by": 2], partition: "orders-1", totals: ["bytes": 5])
+        #expect(sink.lines.isEmpty)
+        log.writeSummaries()
+        log.writeSummaries()
+        let listed = (["orders-0"] + names.prefix(9)).joined(separator: ", ")
+        let expected = [
+            "loaded by=1 partitions=12 bytes=24 names=\"\(listed) and 2 more\"",
+            "loaded by=2 partitions=1 bytes=5 names=orders-1",
+        ]
+        #expect(sink.lines == expected.map { "1970-01-01T00:00:00.000Z INFO \($0)" })
+    }
+
+    @Test func `summaries are written at once when their number reaches the limit`() {
+        let sink = RecordingLogSink()
+        let log = sink.logging().log("broker")
+        for index in 0..<PartitionEventSummaries.pendingMax {
+            _ = log.addToSummary("loaded", ["by": index], partition: "orders-0", totals: [:])
+        }
+        #expect(sink.lines.count == PartitionEventSummaries.pendingMax)
+    }
+
+    @Test func `at the level DEBUG each partition has its own line instead of a summary`() {
+        let sink = RecordingLogSink()
+        let log = sink.logging(.debug).log("broker")
+        #expect(!log.addToSummary("loaded", [:], partition: "orders-0", totals: ["bytes": 2]))
+        #expect(sink.lines == ["1970-01-01T00:00:00.000Z DEBUG loaded partition=orders-0 bytes=2"])
     }
 
     @Test func `a log line shows durations in milliseconds and rounds floating-point numbers`() {

@@ -100,6 +100,7 @@ struct HeartbeatTests {
         try cluster.heartbeat(1)
         #expect(try cluster.advanceTime(.milliseconds(8_900)) == [])
         #expect(try cluster.advanceTime(.milliseconds(100)) == [.fenced(1)])
+        #expect(cluster.controller.fencingCause(of: 1) == .heartbeatTimeout)
     }
 
     @Test func `a broker is fenced 300 ms after its connection closes unless it sends a heartbeat`()

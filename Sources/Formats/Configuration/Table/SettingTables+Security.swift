@@ -5,6 +5,10 @@ extension SettingTables {
             .boolean(
                 "allow.everyone.if.no.acl.found", false,
                 "Whether all users may access a resource that has no ACLs."),
+            .boolean(
+                "audit.log.enable", false,
+                "Martlet only. Whether the node logs each administrative request with its principal, address, "
+                    + "actions and result."),
             .long(
                 "connections.max.reauth.ms", 0,
                 "Session lifetime after which a SASL client must reauthenticate, or 0 for no limit."

@@ -439,7 +439,9 @@ extension ControllerDriver {
         case .nothing, .noOp: break
         case .fenced(let broker):
             metrics.heartbeatTimedOut()
-            log.warn("brokerFenced", ["broker": broker.rawValue, "cause": "heartbeat timeout"])
+            log.warn(
+                "brokerFenced",
+                ["broker": broker.rawValue, "cause": controller.fencingCause(of: broker).rawValue])
         case .balanced(let elections): log.info("leadersBalanced", ["elections": elections])
         case .electedUncleanly(let elections):
             log.warn("uncleanElections", ["elections": elections])

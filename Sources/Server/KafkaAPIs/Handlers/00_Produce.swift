@@ -177,6 +177,10 @@ private struct FlattenedProduceRequest {
             for partition in topic.partitionData {
                 let outcome = outcomes[position]
                 entry.partitionResponses.append(.init(partition.index, outcome, version))
+                if outcome.error != .none, entry.name.isEmpty {
+                    // Only the server log uses the name, because this version of the response has no such field.
+                    entry.name = image.topic(TopicID(topic.topicID))?.name ?? ""
+                }
                 if version >= currentLeaderFrom { leaders.add(outcome.currentLeader) }
                 position += 1
             }

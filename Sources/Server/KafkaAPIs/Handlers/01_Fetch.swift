@@ -176,6 +176,7 @@ enum FetchHandler {
             : shard.context.charge(
                 results.reduce(0) { $0 + $1.recordBytes }, to: context,
                 .consumerByteRate)
+        if !isFollower { recordFailures(results, of: use, in: context, image: shard.context.image) }
         shard.fetchSessions.endFetch(use, results, isFollower: isFollower)
         let nodes = leaders.endpoints.map {
             FetchResponseEncoder.Node(id: $0.id, host: $0.host, port: $0.port, rack: $0.rack)
@@ -187,6 +188,36 @@ enum FetchHandler {
                 throttleTime: max(throttleTime, context.requestThrottleTime))
         }
         return throttleTime
+    }
+
+    /// Reports a consumer's errors for the server log. If the response has no records, this method also reports the
+    /// partitions whose next records the consumer may not read yet.
+    private static func recordFailures(
+        _ results: [FetchPartitionResult], of use: FetchContext, in context: RequestContext,
+        image: @autoclosure () -> MetadataImage
+    ) {
+        guard results.contains(where: { $0.error != .none || $0.obstacle != nil }) else { return }
+        func name(at index: Int) -> String {
+            let key = use.targets[index].key
+            switch key.topic {
+            case .name(let name): return "\(name)-\(key.partition)"
+            case .id(let id): return "\(image().topic(id)?.name.text ?? "\(id)")-\(key.partition)"
+            }
+        }
+        var errors = ResponseErrors()
+        for (index, result) in results.enumerated() where result.error != .none {
+            errors.add(result.error, message: result.obstacle?.description, path: [name(at: index)])
+        }
+        context.recordOutcome(errors: errors)
+        guard results.allSatisfy({ $0.recordBytes == 0 }) else { return }
+        let waiting = results.indices.lazy.filter {
+            results[$0].error == .none && results[$0].obstacle != nil
+        }
+        for index in waiting.prefix(ResponseErrors.entriesMax) {
+            context.recordWait(
+                for: name(at: index), at: results[index].readableEnd,
+                cause: results[index].obstacle?.description ?? "")
+        }
     }
 }
 

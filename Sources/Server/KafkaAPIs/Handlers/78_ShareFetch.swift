@@ -162,7 +162,14 @@ enum ShareFetchHandler {
         var leaders = LeaderEndpoints(image: shard.context.image, listener: context.listener.name)
         let partitions = collected.partitions
         var bytes = 0
+        var errors = ResponseErrors()
         for partition in partitions {
+            errors.add(
+                partition.result.error,
+                path: [
+                    shard.context.image.topic(partition.key.topicID)?.name.text
+                        ?? "\(partition.key.topicID)", "\(partition.key.partition)",
+                ])
             leaders.add(partition.result.currentLeader)
             let count = partition.result.recordBytes
             bytes += count
@@ -171,6 +178,7 @@ enum ShareFetchHandler {
                     topic: topic, bytes: count, partitions: 1, isFollower: false)
             }
         }
+        context.recordOutcome(errors: errors)
         let throttleTime = shard.context.charge(bytes, to: context, .consumerByteRate)
         context.respond { () throws(EncodeError) in
             try ShareFetchResponseRenderer.render(

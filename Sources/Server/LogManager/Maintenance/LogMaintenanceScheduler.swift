@@ -305,6 +305,7 @@ package final class LogMaintenanceScheduler {
 
     private func release(_ done: @escaping @Sendable () -> Void) {
         for open in directories { open.directory.release() }
+        node.log.writeSummaries()
         node.log.info("stopped", ["node": node.configuration.nodeID.rawValue])
         done()
     }

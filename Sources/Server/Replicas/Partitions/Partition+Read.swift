@@ -54,7 +54,8 @@ extension Partition {
     func caughtUpState(
         after result: FetchPartitionResult, to target: FetchPartitionParams, of reader: FetchClient
     ) -> CaughtUpState? {
-        guard target.fetchOffset == result.readableEnd, !result.isUrgent, corruptRanges.isEmpty
+        guard target.fetchOffset == result.readableEnd, !result.isUrgent, result.obstacle == nil,
+            corruptRanges.isEmpty
         else {
             return nil
         }
@@ -142,11 +143,16 @@ extension Partition {
         if case .follower(let id, _) = reader, isOverReplicationQuota(for: id) { return result }
         let corruptRange = firstCorruptRange(from: target.fetchOffset, for: reader)
         if let corruptRange, corruptRange.from <= target.fetchOffset {
-            return .failure(corruptRange.isUnrepaired ? .corruptMessage : .kafkaStorageError)
+            return .failure(
+                corruptRange.isUnrepaired ? .corruptMessage : .kafkaStorageError,
+                obstacle: .damagedRecords)
         }
         let end = min(result.readableEnd, corruptRange?.from ?? result.readableEnd)
         guard target.fetchOffset >= end || replicaManager.descriptors.mayOpenFiles() else {
-            return .failure(.kafkaStorageError)
+            return .failure(.kafkaStorageError, obstacle: .fileDescriptorLimit)
+        }
+        if !reader.isFollower, target.fetchOffset >= end, end < log.logEndOffset {
+            result.obstacle = end < highWatermark ? .openTransaction : .uncommittedRecords
         }
         do throws(LogError) {
             let slice = try log.read(
@@ -156,7 +162,7 @@ extension Partition {
             result.isResponseFull = limit < target.maxBytes && result.hasMore
             result.omitsAcknowledgedRecords = !reader.isFollower && readBarrierOffset != nil
             guard let outgoingChunks = try outgoingChunks(of: slice) else {
-                return .failure(.kafkaStorageError)
+                return .failure(.kafkaStorageError, obstacle: .damagedRecords)
             }
             result.records = outgoingChunks
             if case .follower(let id, _) = reader, !slice.isEmpty, isThrottled(for: id) {

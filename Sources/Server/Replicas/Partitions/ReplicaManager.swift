@@ -84,13 +84,16 @@ package final class ReplicaManager {
     func propose(_ change: ISRChange, for partition: Partition) {
         context.metrics.isrChangeProposed(
             isShrink: change.members.count < partition.assigned.inSyncReplicas.count)
-        let name = partition.name
-        let isr = change.members.map { "\($0.id.rawValue)" }.joined(separator: ",")
-        context.node.log.info(
-            "isrChangeProposed",
-            [
-                "partition": name, "isr": isr, "partitionEpoch": change.partitionEpoch.rawValue,
-            ])
+        let (before, after) = (
+            Set(partition.assigned.inSyncReplicas), Set(change.members.map(\.id))
+        )
+        var fields: LogFields = [:]
+        for (name, brokers) in [
+            ("add", after.subtracting(before)), ("remove", before.subtracting(after)),
+        ] where !brokers.isEmpty {
+            fields.append(name, brokers.sorted().map { "\($0.rawValue)" }.joined(separator: ","))
+        }
+        context.logSummarized("isrChangeProposed", fields, partition: "\(partition.name)")
         let proposal = ISRProposal(key: partition.key, change: change, shard: context.index)
         context.controlPlane?.run { $0.propose(proposal) }
     }

@@ -91,7 +91,25 @@ package struct FetchPartitionResult: Sendable {
         package let epoch: LeaderEpoch
     }
 
+    /// The reason why a consumer receives an error or no records, for the server log.
+    package enum Obstacle: Sendable {
+        case damagedRecords, fileDescriptorLimit, openTransaction, uncommittedRecords
+
+        package var description: String {
+            switch self {
+            case .damagedRecords:
+                "The records are damaged or missing on this broker, and have not been repaired from a replica."
+            case .fileDescriptorLimit:
+                "The broker has too few file descriptors to open the segment."
+            case .openTransaction: "A transaction that starts at this offset is still open."
+            case .uncommittedRecords:
+                "The records are not committed, because too few replicas are in sync or a replica is slow."
+            }
+        }
+    }
+
     package var error: ErrorCode = .none
+    package var obstacle: Obstacle?
     var highWatermark: Offset = .none
     var lastStableOffset: Offset = .none
     var logStartOffset: Offset = .none
@@ -119,7 +137,7 @@ package struct FetchPartitionResult: Sendable {
     var omitsAcknowledgedRecords = false
     /// The offset up to which the reader could read when this result was built. A parked fetch is woken when it
     /// changes. It is -1 while the records are being downloaded from tiered storage.
-    var readableEnd: Offset = .none
+    package internal(set) var readableEnd: Offset = .none
     /// The partition's state if the reader is caught up, meaning that another read returns nothing and has no effect
     /// until the partition changes. Otherwise nil.
     var caughtUpState: CaughtUpState?
@@ -143,8 +161,11 @@ package struct FetchPartitionResult: Sendable {
         .kafkaStorageError, .offsetMovedToTieredStorage,
     ]
 
-    package static func failure(_ error: ErrorCode, leader: Leader? = nil) -> FetchPartitionResult {
+    package static func failure(
+        _ error: ErrorCode, leader: Leader? = nil, obstacle: Obstacle? = nil
+    ) -> FetchPartitionResult {
         var result = FetchPartitionResult()
+        result.obstacle = obstacle
         result.error = error
         result.currentLeader = leader
         return result

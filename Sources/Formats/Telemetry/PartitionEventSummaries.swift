@@ -1,0 +1,63 @@
+/// The pending summaries of events that occur for many partitions at once, such as the ISR changes after a restart.
+///
+/// Events with the same name and the same fields become one log line, which counts the partitions, adds up their
+/// totals and lists the first partitions by name.
+struct PartitionEventSummaries {
+    /// The maximum number of partitions that a line lists by name.
+    static let listedMax = 10
+    /// The maximum number of pending summaries. Callers must then take the summaries before they add another event.
+    static let pendingMax = 64
+
+    private struct Summary {
+        let event: String
+        let fields: LogFields
+        var totals: [(name: String, value: Int)]
+        var count = 0
+        var listed: [String] = []
+    }
+
+    private var pending: [Summary] = []
+
+    var isEmpty: Bool { pending.isEmpty }
+    var isFull: Bool { pending.count >= Self.pendingMax }
+
+    /// Adds the event of one partition. All events with the same name must have the same names in `totals`.
+    mutating func add(
+        _ event: String, _ fields: LogFields, partition: String, totals: KeyValuePairs<String, Int>
+    ) {
+        let known = pending.firstIndex {
+            $0.event == event && $0.fields.pairs.elementsEqual(fields.pairs, by: ==)
+        }
+        if known == nil {
+            pending.append(
+                Summary(event: event, fields: fields, totals: totals.map { ($0.key, 0) }))
+        }
+        let index = known ?? pending.count - 1
+        pending[index].count += 1
+        for (position, total) in totals.enumerated() {
+            pending[index].totals[position].value += total.value
+        }
+        // Operators look for their own topics, so the partitions of internal topics are listed last.
+        let position =
+            partition.hasPrefix("__")
+            ? nil : pending[index].listed.firstIndex { $0.hasPrefix("__") }
+        pending[index].listed.insert(partition, at: position ?? pending[index].listed.count)
+        if pending[index].listed.count > Self.listedMax { pending[index].listed.removeLast() }
+    }
+
+    /// Removes all summaries, and returns their log lines in the order of their first events.
+    mutating func take() -> [(event: String, fields: LogFields)] {
+        defer { pending = [] }
+        return pending.map { summary in
+            var fields = summary.fields
+            fields.append("partitions", summary.count)
+            for (name, value) in summary.totals { fields.append(name, value) }
+            let omitted = summary.count - summary.listed.count
+            fields.append(
+                "names",
+                summary.listed.joined(separator: ", ") + (omitted > 0 ? " and \(omitted) more" : "")
+            )
+            return (summary.event, fields)
+        }
+    }
+}

@@ -1,0 +1,147 @@
+internal import Bytes
+internal import Configuration
+internal import Model
+internal import Ports
+internal import ServerCore
+private import Synchronization
+internal import Telemetry
+internal import Wire
+
+/// The observer of the responses to the connections of one shard. It logs the failures that clients keep getting, and
+/// writes the audit log. Any event loop may call its methods.
+package final class RequestMonitor: Sendable {
+    /// The properties of a request that the monitor logs.
+    struct Request {
+        let header: RequestHeader
+        let body: SharedBytes
+        let principal: Identifier
+        let peer: String
+        let listener: String
+        let receivedAt: Instant
+    }
+
+    /// The time for which an error must recur before the monitor logs it.
+    static let errorDurationMin = Duration.seconds(10)
+    /// The time for which a consumer must wait at one offset before the monitor logs the wait.
+    static let waitDurationMin = Duration.seconds(30)
+
+    /// The errors that are steps of a protocol rather than failures. A busy cluster returns them all the time.
+    private static let expectedErrors: Set<ErrorCode> = [
+        .rebalanceInProgress, .memberIdRequired, .concurrentTransactions, .electionNotNeeded,
+        .topicAlreadyExists,
+        .offsetMovedToTieredStorage, .throttlingQuotaExceeded,
+    ]
+
+    private let log: Log
+    private let isAuditEnabled: Bool
+    private let loop: any EventLoop
+    private let detector = Mutex(RepeatedFailureDetector())
+
+    init(_ context: ShardContext) {
+        log = context.node.log
+        isAuditEnabled = context.node.configuration.settings.flag("audit.log.enable")
+        loop = context.loop
+    }
+
+    /// Records the outcome of a request.
+    ///
+    /// - Parameters:
+    ///   - errors: The errors in the response, or nil if the node has closed the connection instead of responding.
+    ///   - isFromNode: True if another node sent the request. That node logs its own failures.
+    func requestCompleted(
+        _ request: @autoclosure () -> Request, errors: ResponseErrors?, api: ApiKey,
+        isFromNode: Bool
+    ) {
+        if isAuditEnabled, AuditedActions.covers(api) { audit(request(), errors: errors) }
+        guard let errors, errors.count > 0, !isFromNode else { return }
+        let request = request()
+        for entry in errors.entries where !Self.expectedErrors.contains(entry.code) {
+            let key = RepeatedFailureDetector.Key(
+                api: api, error: entry.code, resource: entry.resource)
+            record(
+                key, of: request, durationMin: Self.errorDurationMin, event: "clientRequestsFailing"
+            ) {
+                entry.message ?? Self.usualCause(of: entry.code)
+            }
+        }
+    }
+
+    /// Records that a consumer has received no records of `partition`, although the log continues beyond `offset`.
+    func consumerWaited(_ request: Request, partition: String, offset: Offset, cause: String) {
+        let key = RepeatedFailureDetector.Key(
+            api: .fetch, error: .none, resource: "\(partition)@\(offset.rawValue)")
+        record(key, of: request, durationMin: Self.waitDurationMin, event: "consumerBlocked") {
+            cause
+        }
+    }
+
+    private func record(
+        _ key: RepeatedFailureDetector.Key, of request: Request, durationMin: Duration,
+        event: String,
+        cause: () -> String?
+    ) {
+        let now = loop.clock
+        let report = detector.withLock {
+            $0.record(key, receivedAt: request.receivedAt, now: now, durationMin: durationMin)
+        }
+        guard let report else { return }
+        var fields: LogFields = ["request": key.api]
+        if key.error != .none { fields.append("error", key.error) }
+        if !key.resource.isEmpty { fields.append("resource", key.resource) }
+        fields.append("count", report.count)
+        fields.append("duration", report.duration)
+        fields.append("client", request.header.clientID ?? "")
+        fields.append("peer", request.peer)
+        if let cause = cause() { fields.append("cause", cause) }
+        // One fault often affects many partitions, which then share one line.
+        log.write(.warn, event, peer: "\(key.api) \(key.error)", fields)
+    }
+
+    private func audit(_ request: Request, errors: ResponseErrors?) {
+        let result = errors.map { $0.count == 0 ? "ok" : "failed" } ?? "unknown"
+        for action in AuditedActions.describe(request.header, body: request.body) {
+            var fields: LogFields = [
+                "principal": request.principal, "peer": request.peer, "listener": request.listener,
+                "client": request.header.clientID ?? "", "request": request.header.apiKey,
+                "correlationId": request.header.correlationID, "action": action, "result": result,
+            ]
+            if let errors, errors.count > 0 { fields.append("errors", Self.summary(of: errors)) }
+            log.writeAtAnyLevel(.info, "adminRequest", fields)
+        }
+    }
+
+    private static func summary(of errors: ResponseErrors) -> String {
+        let listed = errors.entries.map {
+            $0.path.isEmpty ? "\($0.code)" : "\($0.resource): \($0.code)"
+        }
+        let omitted = errors.count - listed.count
+        return listed.joined(separator: ", ") + (omitted > 0 ? " and \(omitted) more" : "")
+    }
+
+    /// Returns the cause of an error whose response has no message, or nil if the error's name states the cause.
+    private static func usualCause(of error: ErrorCode) -> String? {
+        switch error {
+        case .kafkaStorageError: "The partition's log directory is full, stalled or offline."
+        case .notEnoughReplicas, .notEnoughReplicasAfterAppend:
+            "The partition has fewer in-sync replicas than min.insync.replicas."
+        case .notLeaderOrFollower, .leaderNotAvailable:
+            "The partition has no leader, or the client does not reach the leader's advertised address."
+        case .requestTimedOut:
+            "An in-sync replica, a disk or the controller has not responded in time."
+        case .coordinatorNotAvailable, .notCoordinator:
+            "The coordinator's partition has no leader, has too few in-sync replicas, or cannot be created."
+        case .unknownTopicOrPartition, .unknownTopicId: "The topic or the partition does not exist."
+        default: nil
+        }
+    }
+}
+
+extension ResponseErrors.Entry {
+    /// The maximum number of characters of a name in `resource`. Clients choose the names.
+    private static let nameLengthMax = 255
+
+    /// The resource as text, such as `orders-3`.
+    fileprivate var resource: String {
+        path.map { String($0.unicodeScalars.prefix(Self.nameLengthMax)) }.joined(separator: "-")
+    }
+}

@@ -1,0 +1,21 @@
+internal import Model
+internal import Ports
+package import Telemetry
+
+extension ShardContext {
+    /// The time for which the node collects the events of partitions before it logs their summary.
+    private static let summaryDelay = Duration.milliseconds(500)
+
+    /// Logs an event that usually occurs for many partitions at once. The node writes one INFO line for all partitions
+    /// with the same event and fields. At the level DEBUG, the node writes one line for each partition.
+    ///
+    /// - Parameter totals: The numbers that the summary adds up.
+    package func logSummarized(
+        _ event: String, _ fields: LogFields = [:], partition: String,
+        totals: KeyValuePairs<String, Int> = [:]
+    ) {
+        let log = node.log
+        guard log.addToSummary(event, fields, partition: partition, totals: totals) else { return }
+        loop.scheduleTimer(at: loop.now + Self.summaryDelay) { log.writeSummaries() }
+    }
+}
