@@ -299,8 +299,8 @@ extension RequestContext {
             receivedAt: receivedAt)
     }
 
-    /// Passes the errors in `response` to the `RequestMonitor`. Only a handler that encodes the response itself must call
-    /// this method.
+    /// Passes the errors in `response` to the `RequestMonitor`. Only a handler that encodes the response itself must
+    /// call this method.
     package func recordOutcome(_ response: some ResponseMessage) {
         var errors = ResponseErrors()
         response.collectErrors(into: &errors)

@@ -143,17 +143,13 @@ extension Partition {
         if case .follower(let id, _) = reader, isOverReplicationQuota(for: id) { return result }
         let corruptRange = firstCorruptRange(from: target.fetchOffset, for: reader)
         if let corruptRange, corruptRange.from <= target.fetchOffset {
-            return .failure(
-                corruptRange.isUnrepaired ? .corruptMessage : .kafkaStorageError,
-                obstacle: .damagedRecords)
+            return .damagedRecords(isUnrepaired: corruptRange.isUnrepaired)
         }
         let end = min(result.readableEnd, corruptRange?.from ?? result.readableEnd)
         guard target.fetchOffset >= end || replicaManager.descriptors.mayOpenFiles() else {
             return .failure(.kafkaStorageError, obstacle: .fileDescriptorLimit)
         }
-        if !reader.isFollower, target.fetchOffset >= end, end < log.logEndOffset {
-            result.obstacle = end < highWatermark ? .openTransaction : .uncommittedRecords
-        }
+        if !reader.isFollower, target.fetchOffset >= end { result.obstacle = obstacle(at: end) }
         do throws(LogError) {
             let slice = try log.read(
                 from: target.fetchOffset, upTo: end, maxBytes: min(limit, target.maxBytes),
@@ -162,7 +158,7 @@ extension Partition {
             result.isResponseFull = limit < target.maxBytes && result.hasMore
             result.omitsAcknowledgedRecords = !reader.isFollower && readBarrierOffset != nil
             guard let outgoingChunks = try outgoingChunks(of: slice) else {
-                return .failure(.kafkaStorageError, obstacle: .damagedRecords)
+                return .damagedRecords(isUnrepaired: false)
             }
             result.records = outgoingChunks
             if case .follower(let id, _) = reader, !slice.isEmpty, isThrottled(for: id) {
@@ -181,6 +177,12 @@ extension Partition {
         } catch {
             return failure(error, readingAt: target.fetchOffset, for: reader)
         }
+    }
+
+    /// Returns the reason why a consumer may not read beyond `end`, or nil if the log ends there.
+    private func obstacle(at end: Offset) -> FetchPartitionResult.Obstacle? {
+        guard end < log.logEndOffset else { return nil }
+        return end < highWatermark ? .openTransaction : .uncommittedRecords
     }
 
     /// Returns the result of a read that failed with `error`.

@@ -171,6 +171,11 @@ package struct FetchPartitionResult: Sendable {
         return result
     }
 
+    /// Returns the result of a read of damaged records. Clients retry the error, unless no repair is in progress.
+    static func damagedRecords(isUnrepaired: Bool) -> FetchPartitionResult {
+        .failure(isUnrepaired ? .corruptMessage : .kafkaStorageError, obstacle: .damagedRecords)
+    }
+
     /// Trims the records to `limit` bytes. A partial last batch is valid, and clients ignore it. If the first batch
     /// does not fit, all records are dropped, because a client would treat a partial first batch as too large and fail.
     mutating func limitRecords(to limit: Int) {

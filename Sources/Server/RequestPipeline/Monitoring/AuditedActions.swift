@@ -15,7 +15,7 @@ package enum AuditedActions {
 
     package static func covers(_ api: ApiKey) -> Bool { table[api] != nil }
 
-    /// Returns one text for each action in a request. A request that changes nothing, such as a dry run, has no actions.
+    /// Returns one text for each action in a request. A dry run has no actions.
     package static func describe(_ header: RequestHeader, body: SharedBytes) -> [String] {
         do throws(DecodeError) {
             return try table[header.apiKey]?(body, header.requestApiVersion) ?? []
