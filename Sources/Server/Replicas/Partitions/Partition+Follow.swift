@@ -87,9 +87,7 @@ extension Partition {
         syncIfNeeded()
     }
 
-    private func restartLog(at offset: Offset, movingSegmentsTo destination: String?)
-        throws(LogError)
-    {
+    func restartLog(at offset: Offset, movingSegmentsTo destination: String?) throws(LogError) {
         try log.truncateFully(
             andStartAt: offset, now: context.loop.wallTime, movingSegmentsTo: destination)
         logRestarted(at: offset)
@@ -111,6 +109,8 @@ extension Partition {
     func applyLeaderHighWatermark(_ leaderHighWatermark: Offset, logStart: Offset) {
         isLogEndConfirmed = leaderHighWatermark <= log.logEndOffset || isLogEndConfirmed
         if leaderHighWatermark <= log.logEndOffset, !isTruncationPending { clearLoss() }
+        follower?.endCopyIfComplete(
+            leaderHighWatermark: leaderHighWatermark, lastEpoch: log.latestEpoch)
         if follower?.applyLeaderHighWatermark(leaderHighWatermark) == true { highWatermarkMoved() }
         guard logStart > log.earliestOffset, logStart <= highWatermark else { return }
         do throws(LogError) {

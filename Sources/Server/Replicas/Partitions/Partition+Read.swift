@@ -54,7 +54,8 @@ extension Partition {
     func caughtUpState(
         after result: FetchPartitionResult, to target: FetchPartitionParams, of reader: FetchClient
     ) -> CaughtUpState? {
-        guard target.fetchOffset == result.readableEnd, !result.isUrgent, corruptRanges.isEmpty
+        guard target.fetchOffset == result.readableEnd, !result.isUrgent, result.obstacle == nil,
+            corruptRanges.isEmpty
         else {
             return nil
         }
@@ -76,12 +77,15 @@ extension Partition {
             let outcome = leader?.followerFetched(
                 follower, brokerEpoch: brokerEpoch, from: target.fetchOffset,
                 isEligible: !target.isFollowerDiskFull
+                    && max(target.logStartOffset, .zero) >= log.earliestOffset
                     && replicaManager.isEligibleForISR(follower, brokerEpoch),
                 now: context.loop.now)
         else { return nil }
         switch outcome {
         case .recorded(let moved, let change):
             leader?.followerReported(follower, logStart: target.logStartOffset)
+            let isLogEmpty = target.fetchOffset <= max(target.logStartOffset, log.earliestOffset)
+            leader?.trackCopy(of: follower, isLogEmpty: isLogEmpty, now: context.loop.now)
             finishDeletions()
             if let change { replicaManager.propose(change, for: self) }
             if target.isFollowerDiskFull, let change = leader?.followerDiskIsFull(follower) {
@@ -139,12 +143,13 @@ extension Partition {
         if case .follower(let id, _) = reader, isOverReplicationQuota(for: id) { return result }
         let corruptRange = firstCorruptRange(from: target.fetchOffset, for: reader)
         if let corruptRange, corruptRange.from <= target.fetchOffset {
-            return .failure(corruptRange.isUnrepaired ? .corruptMessage : .kafkaStorageError)
+            return .damagedRecords(isUnrepaired: corruptRange.isUnrepaired)
         }
         let end = min(result.readableEnd, corruptRange?.from ?? result.readableEnd)
         guard target.fetchOffset >= end || replicaManager.descriptors.mayOpenFiles() else {
-            return .failure(.kafkaStorageError)
+            return .failure(.kafkaStorageError, obstacle: .fileDescriptorLimit)
         }
+        if !reader.isFollower, target.fetchOffset >= end { result.obstacle = obstacle(at: end) }
         do throws(LogError) {
             let slice = try log.read(
                 from: target.fetchOffset, upTo: end, maxBytes: min(limit, target.maxBytes),
@@ -153,7 +158,7 @@ extension Partition {
             result.isResponseFull = limit < target.maxBytes && result.hasMore
             result.omitsAcknowledgedRecords = !reader.isFollower && readBarrierOffset != nil
             guard let outgoingChunks = try outgoingChunks(of: slice) else {
-                return .failure(.kafkaStorageError)
+                return .damagedRecords(isUnrepaired: false)
             }
             result.records = outgoingChunks
             if case .follower(let id, _) = reader, !slice.isEmpty, isThrottled(for: id) {
@@ -172,6 +177,12 @@ extension Partition {
         } catch {
             return failure(error, readingAt: target.fetchOffset, for: reader)
         }
+    }
+
+    /// Returns the reason why a consumer may not read beyond `end`, or nil if the log ends there.
+    private func obstacle(at end: Offset) -> FetchPartitionResult.Obstacle? {
+        guard end < log.logEndOffset else { return nil }
+        return end < highWatermark ? .openTransaction : .uncommittedRecords
     }
 
     /// Returns the result of a read that failed with `error`.
