@@ -311,7 +311,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
         guard !node.changes.isEmpty else { return }
         var bytes = node.durable
         let mode = random.nextInt(4)
-        for change in node.changes {
+        for (index, change) in node.changes.enumerated() {
             let isLost = mode == 0 || (mode == 1 && random.nextInt(2) == 0)
             // A truncation frees its blocks, so later writes go to other blocks and are lost if the truncation is.
             if isLost, change.bytes == nil { break }
@@ -323,8 +323,8 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
             var part = written[...]
             if mode == 2, random.nextInt(3) == 0 {
                 var count = random.nextInt(written.count + 1)
-                // A sector is overwritten atomically.
-                if change.offset + count < bytes.count {
+                // A sector is written atomically. Only the end of the file can be within a sector.
+ if change.offset + count < bytes.count || index < node.changes.count - 1 {
                     count = max(0, count - (change.offset + count) % 512)
                 }
                 part = part.prefix(count)

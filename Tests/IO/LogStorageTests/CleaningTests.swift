@@ -386,9 +386,7 @@ struct CleaningTests {
         let expected = try test.contents()
         #expect(expected.map(\.offset) == [0, 5, 6, 7])
         test.system.crash()
-        var history = LogCheckpointState()
-        history.allowsOffsetGaps = true
-        test.log = try TestLog.open(test.system, test.configuration, history)
+        test.log = try TestLog.open(test.system, test.configuration, LogCheckpointState())
         #expect(try test.contents() == expected)
     }
 

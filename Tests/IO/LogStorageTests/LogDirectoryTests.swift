@@ -158,7 +158,7 @@ struct LogDirectoryTests {
         system.write(Array("0\n1\norders 0 7\n".utf8), to: path)
         let orders = TopicPartition("orders", 0)
         let contents = try directory.takeContents()
-        #expect(contents.wasWrittenByKafka && contents.checkpointState(of: orders).allowsOffsetGaps)
+        #expect(contents.wasWrittenByKafka && contents.checkpointState(of: orders).wasUsedByKafka)
         try directory.write(.recoveryPoint, [orders: 7])
         #expect(try !directory.takeContents().wasWrittenByKafka)
         try directory.write(.recoveryPoint, [:])

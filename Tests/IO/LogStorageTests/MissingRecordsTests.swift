@@ -61,6 +61,7 @@ struct MissingRecordsTests {
         if stop == .killedAfterCheckpoint { try test.checkpoint() }
         test.system.crash(keepEverything: true)
         try change(test.system)
+ if wasUsedByKafka { try test.removeManifest() }
         var history = test.saved
         (history.wasCleanShutdown, history.wasUsedByKafka) = (stop == .clean, wasUsedByKafka)
         test.log = try TestLog.open(test.system, test.configuration, history)
@@ -93,17 +94,17 @@ struct MissingRecordsTests {
         }
     }
 
-    /// Repairs the first missing records from `other`, or accepts their loss if `other` is nil.
-    private func repairFirst(_ test: TestLog, from other: TestLog?) throws {
-        let start = try #require(test.log.missingRecords.first).offsets.lowerBound
+    /// Repairs the first missing records from `other`.
+    private func repairFirst(_ test: TestLog, from other: TestLog) throws {
+        let start = try #require(test.log.health.missingRanges.first).offsets.lowerBound
         let scan = try #require(test.log.scan(at: start, below: test.log.logEndOffset))
-        let job = try #require(try test.log.beginRepair(scan, acceptsLoss: other == nil, now: 2000))
+        let job = try #require(try test.log.beginRepair(scan,  now: 2000))
         while true {
             switch try job.step() {
             case .inProgress: continue
             case .needsBatches(let offset, _):
-                let source = try #require(other).log
-                if source.missingRecords.contains(where: { $0.offsets.contains(offset) }) {
+                let source = other.log
+                if source.health.missingRanges.contains(where: { $0.offsets.contains(offset) }) {
                     try #require(job.endEarly())
                     continue
                 }
@@ -121,7 +122,7 @@ struct MissingRecordsTests {
     }
 
     private func repairAll(_ test: TestLog, from other: TestLog) throws {
-        for _ in 0..<20 where !test.log.missingRecords.isEmpty {
+        for _ in 0..<20 where !test.log.health.missingRanges.isEmpty {
             try repairFirst(test, from: other)
         }
     }
@@ -133,7 +134,7 @@ struct MissingRecordsTests {
 
     /// Expects that the log equals `other`, and that the scrubber finds no fault in it.
     private func expectIntact(_ test: TestLog, like other: TestLog) throws {
-        #expect(test.log.missingRecords.isEmpty)
+        #expect(test.log.health.missingRanges.isEmpty)
         #expect(try test.readAll().map(\.crc) == other.readAll().map(\.crc))
         #expect(try aborted(test) == aborted(other))
         #expect(test.log.lastStableOffset(highWatermark: 17) == 17)
@@ -150,9 +151,9 @@ struct MissingRecordsTests {
         var (test, other) = (try written(), try written())
         try restart(&test, stop)
         try restart(&test, stop) { try inflict(damage, on: $0) }
-        #expect(test.log.gapOffset == nil)
+        #expect(test.log.loss?.refetchOffset == nil)
         for _ in 0..<2 {
-            #expect(test.log.missingRecords.map(\.offsets) == damage.missing)
+            #expect(test.log.health.missingRanges.map(\.offsets) == damage.missing)
             #expect(test.log.logStartOffset == 0 && test.log.logEndOffset == 17)
             #expect(throws: LogError.missingRecords(damage.missing[0])) { try test.readAll() }
             try restart(&test, stop)
@@ -169,7 +170,7 @@ struct MissingRecordsTests {
     {
         var test = try written()
         try restart(&test) { try inflict(.deletedWithIndexes, on: $0) }
-        #expect(test.log.missingRecords.map(\.firstUndecidedOffset) == [2])
+        #expect(test.log.health.missingRanges.map(\.firstUndecidedOffset) == [2])
         #expect(try test.log.abortedTransactions(from: 0, to: 2).isEmpty)
         #expect(throws: LogError.missingRecords(4..<8)) {
             try test.log.abortedTransactions(from: 0, to: 3)
@@ -217,8 +218,8 @@ struct MissingRecordsTests {
         try restart(&test) { try inflict(.adjacent, on: $0) }
         try restart(&other) { try $0.remove(path(12)) }
         try repairFirst(test, from: other)
-        #expect(test.log.missingRecords.map(\.offsets) == [12..<16])
-        #expect(test.log.missingRecords.map(\.firstUndecidedOffset) == [11])
+        #expect(test.log.health.missingRanges.map(\.offsets) == [12..<16])
+        #expect(test.log.health.missingRanges.map(\.firstUndecidedOffset) == [11])
     }
 
     @Test func `a repair starts at the log start offset if that lies among the missing records`()
@@ -238,13 +239,8 @@ struct MissingRecordsTests {
         {
             var test = try written()
             try restart(&test) { try $0.remove(path(base)) }
-            #expect(!test.log.isLossAccepted(at: base))
-            let acceptance = try #require(test.log.missingRecords.first).acceptancePath
-            test.system.write([], to: acceptance)
-            #expect(test.log.isLossAccepted(at: base))
-            try repairFirst(test, from: nil)
-            #expect(!test.system.exists(acceptance))
-            try restart(&test)
+            try test.log.acceptMissingRecords(now: 2000)
+try restart(&test)
             try expectIntact(test, like: test)
             #expect(try aborted(test) == expected)
             #expect(try test.readAll().count == 15)
@@ -285,7 +281,7 @@ struct MissingRecordsTests {
         #expect(try !test.log.detectLostSegments(now: 0))
         try inflict(damage, on: test.system)
         #expect(try test.log.detectLostSegments(now: 0))
-        #expect(test.log.missingRecords.map(\.offsets) == damage.missing)
+        #expect(test.log.health.missingRanges.map(\.offsets) == damage.missing)
         try repairAll(test, from: other)
         #expect(try aborted(test) == aborted(other))
         try restart(&test)
@@ -314,8 +310,8 @@ struct MissingRecordsTests {
         try restart(&test, .killedBeforeCheckpoint) {
             for base in bases { try $0.remove(path(base)) }
         }
-        #expect(test.log.recoveryReport.hasLostSyncedData)
-        #expect(test.log.missingUpTo == 16)
+        #expect(test.log.health.isIncomplete)
+        #expect(test.log.health.loss?.provenEnd == 17)
     }
 
     @Test(arguments: [[16], [12, 16], [0, 4, 8, 12, 16]] as [[Offset]])
@@ -324,7 +320,7 @@ struct MissingRecordsTests {
     {
         var test = try written()
         test.configuration.isOnlyCopy = true
-        #expect(throws: LogError.missingRecords(bases[0]..<max(16, bases[0].next))) {
+        #expect(throws: LogError.missingRecords(bases[0]..<17)) {
             try restart(&test, .killedBeforeCheckpoint) {
                 for base in bases { try $0.remove(path(base)) }
             }
@@ -339,7 +335,7 @@ struct MissingRecordsTests {
         #expect(test.log.logEndOffset == damage.missing[0].lowerBound)
         try test.append([1])
         try restart(&test)
-        #expect(test.log.missingRecords.isEmpty)
+        #expect(test.log.health.missingRanges.isEmpty)
         #expect(try test.readAll().last?.baseOffset == damage.missing[0].lowerBound)
     }
 
@@ -354,7 +350,7 @@ struct MissingRecordsTests {
                 try system.remove(path(base, .producerSnapshot))
             }
         }
-        #expect(test.log.gapOffset == 4)
+        #expect(test.log.loss?.refetchOffset == 4)
     }
 
     @Test(arguments: 0..<30)
@@ -368,25 +364,18 @@ struct MissingRecordsTests {
         test.system.stepsUntilCrash = .max
         test.system.entryChangeOrder = .kept
         try test.crashAndStart()
-        #expect(test.log.missingRecords.isEmpty)
+        #expect(test.log.health.missingRanges.isEmpty)
     }
 
-    @Test func `recording the segments adds no sync to a roll`() throws {
-        func syncs(_ partitionHasMarkers: Bool) throws -> Int {
-            var test = try TestLog()
-            test.system.fault = { _, path in
-                !partitionHasMarkers && path.contains(".martlet_") ? .noSpace : nil
-            }
-            for value in 0..<4 {
-                try test.append([value])
-                try test.log.complete(test.log.prepareFlush())
-                try test.log.roll(now: 0)
-            }
-            #expect((test.log.syncedSegments != nil) == partitionHasMarkers)
-            try restart(&test)
-            return test.system.syncs + test.system.directorySyncs
+    @Test func `the manifest needs no sync of its own for a commit that follows a roll`() throws {
+        var test = try TestLog()
+        for value in 0..<4 {
+            try test.append([value])
+            let request = try #require(test.log.prepareFlush())
+            #expect(request.paths.contains(.file(TestLog.manifestPath)) == (value == 0))
+            try test.log.complete(request)
+            try test.log.roll(now: 0)
         }
-        #expect(try syncs(true) == syncs(false))
     }
 
     /// Builds a compacted log with the segments 0 (offset 0), 3 (empty) and 6 (offsets 6 and 8).
@@ -413,7 +402,7 @@ struct MissingRecordsTests {
         test.saved.cleanedUpTo = .zero
         try restart(&test, stop)
         try restart(&test, stop) { try $0.remove(path(3)) }
-        #expect(test.log.missingRecords.isEmpty)
+        #expect(test.log.health.missingRanges.isEmpty)
         #expect(try test.contents().map(\.key) == ["a", "b", "x", "last"])
     }
 
@@ -425,7 +414,7 @@ struct MissingRecordsTests {
     {
         var (test, other) = (try compacted(), try written())
         try restart(&test) { try $0.remove(path(base)) }
-        #expect(test.log.missingRecords.map(\.offsets) == [missing])
+        #expect(test.log.health.missingRanges.map(\.offsets) == [missing])
         try test.close()
         #expect(try test.logToClean(at: 2000) == nil)
         try restart(&other)
@@ -438,9 +427,9 @@ struct MissingRecordsTests {
         var test = try written()
         try restart(&test, wasUsedByKafka: true) { try inflict(.separate, on: $0) }
         try restart(&test)
-        #expect(test.log.missingRecords.isEmpty && test.log.logStartOffset == 4)
+        #expect(test.log.health.missingRanges.isEmpty && test.log.logStartOffset == 4)
         try restart(&test) { try $0.remove(path(12)) }
-        #expect(test.log.missingRecords.map(\.offsets) == [12..<16])
+        #expect(test.log.health.missingRanges.map(\.offsets) == [12..<16])
     }
 
     @Test(arguments: [Damage.deleted, .emptied, .cutAtBatch, .cutInRecords])

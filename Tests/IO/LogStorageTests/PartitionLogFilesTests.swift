@@ -84,7 +84,7 @@ struct PartitionLogFilesTests {
         try test.stopAndStart()
         #expect(
             test.system.names(TestLog.directory) == [
-                ".martlet_segments.0.3", "00000000000000000000.index", "00000000000000000000.log",
+                ".martlet_manifest.deleted", "00000000000000000000.index", "00000000000000000000.log",
                 "00000000000000000000.timeindex", "00000000000000000003.index",
                 "00000000000000000003.log", "00000000000000000003.snapshot",
                 "00000000000000000003.timeindex", "00000000000000000004.snapshot",
@@ -103,6 +103,7 @@ struct PartitionLogFilesTests {
     }
 
     private static let pathsOfFirstCommit: [SyncPath] = [
+.file(TestLog.manifestPath),
         .file(TestLog.directory + "/partition.metadata"), .directory(TestLog.directory),
         .directory("/data"),
     ]
@@ -220,10 +221,10 @@ struct PartitionLogFilesTests {
         try test.log.advanceLogStart(to: 1)
         let removal = try #require(try test.log.deleteSegmentsBelowStart())
         try removal.rename(on: test.system)
-        let names = test.system.names(TestLog.directory).filter { $0.hasSuffix(".deleted") }
+        let names = test.deletedFiles
         #expect(names.count == 3)
         try removal.perform(on: test.system)
-        #expect(test.system.names(TestLog.directory).allSatisfy { !$0.hasSuffix(".deleted") })
+        #expect(test.deletedFiles.isEmpty)
         #expect(try slice.load().count == slice.count)
         #expect(throws: LogError.offsetOutOfRange(requested: 0, start: 1, end: 2)) {
             try test.log.read(from: 0, upTo: 2, maxBytes: 1000, minOneBatch: true)
@@ -258,7 +259,7 @@ struct PartitionLogFilesTests {
     {
         let (initial, removal) = try removeFirst()
         var test = initial
-        #expect(test.system.names(TestLog.directory).allSatisfy { !$0.hasSuffix(".deleted") })
+        #expect(test.deletedFiles.isEmpty)
         // Restart the log at the base offset of the deleted segment.
         try test.log.truncateFully(andStartAt: 0, now: 0)
         try test.append([3])
@@ -306,7 +307,7 @@ struct PartitionLogFilesTests {
         #expect(try test.log.deleteOldSegments(highWatermark: 0, now: 20_000) == nil)
         let removal = try test.log.deleteOldSegments(highWatermark: 3, now: 20_000)
         try #require(removal).rename(on: test.system)
-        let names = test.system.names(TestLog.directory).filter { $0.hasSuffix(".deleted") }
+        let names = test.deletedFiles
         #expect(names.count == 7)
         #expect(test.log.logStartOffset == 2)
         test.log.configuration.retentionAge = nil

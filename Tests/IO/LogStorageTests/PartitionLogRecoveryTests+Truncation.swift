@@ -17,12 +17,11 @@ extension PartitionLogRecoveryTests {
         test.system.stepsUntilCrash = steps
         do throws(LogError) {
             try test.log.truncate(to: 3, now: 0)
-            try test.log.removeTruncationMarker()
         } catch {
             #expect(steps < 23)
         }
         try test.crashAndStart(keepEverything: !isPowerLost)
-        #expect(!test.log.recoveryReport.hasLostSyncedData)
+        #expect(!test.log.health.isIncomplete)
     }
 
     @Test func `a full truncation to a lower offset is not reported as data loss`() throws {
@@ -32,7 +31,7 @@ extension PartitionLogRecoveryTests {
         test.log.recoveryPointWritten(20)
         try test.log.truncateFully(andStartAt: 5, now: 0)
         try test.crashAndStart(keepEverything: false)
-        #expect(!test.log.recoveryReport.hasLostSyncedData)
+        #expect(!test.log.health.isIncomplete)
     }
 
     @Test
@@ -61,9 +60,8 @@ extension PartitionLogRecoveryTests {
         try test.log.truncate(to: 3, now: 0)
         try test.checkpoint()
         test.log.recoveryPointWritten(3)
-        try test.log.removeTruncationMarker()
         test.system.write([], to: path(Self.log))
         try test.crashAndStart(keepEverything: true)
-        #expect(test.log.recoveryReport.hasLostSyncedData)
+        #expect(test.log.health.isIncomplete)
     }
 }

@@ -42,7 +42,7 @@ struct PartitionLogRecoveryTests {
         var test = try makeTest()
         var bytes = test.system.contents(path(Self.log))!
         let size = bytes.count
-        bytes[size / 5 * 2 + 70] ^= 1
+        bytes.replaceSubrange(size / 5 * 2..<size, with: repeatElement(0, count: size / 5 * 3))
         test.system.write(bytes, to: path(Self.log))
         try test.crashAndStart(keepEverything: true)
         #expect(test.log.logEndOffset == 2)
@@ -58,7 +58,7 @@ struct PartitionLogRecoveryTests {
     /// The test corrupts a record (byte 70) or the last offset delta (byte 26) of one batch. That batch is in the
     /// middle (index 2) or at the end (index 4) of the segment.
     @Test(arguments: [70, 26], [2, 4])
-    func `recovery does not truncate at a corrupt batch below the recovery point`(
+    func `recovery keeps a corrupt batch that valid batches follow, and reports it as damage`(
         byte: Int, batch: Int
     ) throws {
         for isSynced in [true, false] {
@@ -73,10 +73,9 @@ struct PartitionLogRecoveryTests {
             test.system.write(bytes, to: path(Self.log))
             try test.crashAndStart(keepEverything: true)
             let damaged = Offset(Int64(batch))
-            #expect(test.log.logEndOffset == (isSynced ? 10 : damaged))
-            #expect(
-                test.log.recoveryReport.firstRetainedCorruptOffset == (isSynced ? damaged : nil))
-            #expect(!test.log.recoveryReport.hasLostSyncedData)
+            #expect(test.log.logEndOffset == 10)
+#expect(test.log.health.damagedRanges.map(\.offsets) == [damaged..<damaged.next])
+#expect(!test.log.health.isIncomplete)
         }
     }
 
@@ -97,12 +96,13 @@ struct PartitionLogRecoveryTests {
             test.system.write(bytes, to: path(Self.log))
             try test.crashAndStart(keepEverything: true)
             let corrupt = Offset(Int64(batch))
-            #expect(test.log.logEndOffset == (isSynced ? 5 : corrupt))
-            #expect(
-                test.log.recoveryReport.firstRetainedCorruptOffset == (isSynced ? corrupt : nil))
-            #expect(!test.log.recoveryReport.hasLostSyncedData)
+            // Only the last batch is removed, and only if no checkpoint covers it.
+            let isKept = isSynced || batch < 4
+            #expect(test.log.logEndOffset == (isKept ? 5 : corrupt))
+            #expect(test.log.health.damagedRanges.map(\.offsets) == (isKept ? [corrupt..<corrupt.next] : []))
+            #expect(test.log.health.isIncomplete == !isKept)
             try test.append([5])
-            #expect(test.log.logEndOffset == (isSynced ? 6 : corrupt.next))
+            #expect(test.log.logEndOffset == (isKept ? 6 : corrupt.next))
         }
     }
 
@@ -284,7 +284,7 @@ struct PartitionLogRecoveryTests {
         try test.stopAndStart()
         #expect(test.log.recoveryReport.repairedFiles.count == 4)
         let names = test.system.names(TestLog.directory)
-        #expect(!names.contains { $0.contains(".deleted") || $0.contains(".tmp") })
+        #expect(test.deletedFiles.isEmpty && !names.contains { $0.contains(".tmp") })
         #expect(!names.contains { $0.contains("0007") || $0.contains(".cleaned") })
         #expect(try test.readAll().count == 10)
     }
@@ -338,7 +338,7 @@ struct PartitionLogRecoveryTests {
         } catch is FileError {}
         try test.crashAndStart(keepEverything: !isPowerLost)
         #expect(test.log.logEndOffset == 3)
-        #expect(!test.log.recoveryReport.hasLostSyncedData)
+        #expect(!test.log.health.isIncomplete)
         #expect(test.log.producers?.entry(42)?.epoch == 0)
         try test.stopAndStart()
         #expect(test.log.logEndOffset == 3)
@@ -441,12 +441,12 @@ struct PartitionLogRecoveryTests {
         test.system.write(
             makeBatch([2], at: 10, epoch: 0).bytes.array, to: path("/00000000000000000010.log"))
         test.saved = LogCheckpointState()
-        test.saved.allowsOffsetGaps = true
+        try test.removeManifest()
         try test.crashAndStart(keepEverything: true)
         #expect(test.log.logEndOffset == 11)
         #expect(test.log.cleanedUpTo == 0, "records before the gap may be uncompacted")
         test.save()
-        test.saved.allowsOffsetGaps = false
+        
         try test.crashAndStart(keepEverything: true)
         #expect(test.log.logEndOffset == 11)
     }

@@ -31,6 +31,7 @@ func makeBatch(
 /// A log on an in-memory file system, with the checkpoint values that its owner would store.
 struct TestLog {
     static let directory = "/data/orders-0"
+    static let manifestPath = "\(directory)/\(PartitionLog.manifestName)"
     static let partition = TopicPartition("orders", 0)
     static let topicID = TopicID(UUID(high: 7, low: 9))
 
@@ -106,6 +107,17 @@ struct TestLog {
     mutating func crashAndStart(keepEverything: Bool = false) throws {
         system.crash(keepEverything: keepEverything)
         log = try Self.open(system, configuration, saved)
+    }
+
+    /// Removes the manifest, as Apache Kafka does when it loads the log.
+    func removeManifest() throws {
+        try system.remove(Self.manifestPath)
+        try system.syncDirectory(Self.directory)
+    }
+
+    /// The names of the segment files that wait for their removal.
+    var deletedFiles: [String] {
+        system.names(Self.directory).filter { $0.hasSuffix(".deleted") && $0 != PartitionLog.manifestName }
     }
 
     /// Reads all batch headers from the start of the log, in small fetches.

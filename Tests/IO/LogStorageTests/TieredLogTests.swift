@@ -60,7 +60,7 @@ struct TieredLogTests {
         try test.crashAndStart()
         #expect(test.log.earliestOffset == 0)
         #expect(test.log.epochEntries.map(\.startOffset) == [0, 2, 4, 6])
-        #expect(test.log.missingRecords.isEmpty)
+        #expect(test.log.health.missingRanges.isEmpty)
     }
 
     @Test func `total retention leaves the local segments alone while remote segments remain`()
@@ -77,14 +77,14 @@ struct TieredLogTests {
 
     @Test
     func
-        `a log without its marker file keeps its checkpointed start only if the broker has tiered storage`()
+        `a log without its manifest keeps its checkpointed start only if the broker has tiered storage`()
         throws
     {
         for adopts in [false, true] {
             let test = try makeLog()
             try deleteLocally(test, below: 4)
             try test.log.close()
-            try test.system.remove(TestLog.directory + "/.martlet_tiered")
+            try test.removeManifest()
             var (history, configuration) = (
                 LogCheckpointState(logStartOffset: 1), LogConfiguration()
             )

@@ -89,7 +89,7 @@ struct LogLoadingTests {
     /// No directory has a checkpoint entry for the log.
     @Test(arguments: [true, false])
     func
-        `recovery keeps a gap between segments without checkpoints only if a marker file records it`(
+        `recovery converts the marker files of an earlier version, and reports only the gaps that they do not explain`(
             isMarked: Bool
         ) throws
     {
@@ -102,11 +102,13 @@ struct LogLoadingTests {
             let batch = try VirtualReplica.batch(of: 1, from: Offset(base))
             disk.write(batch.array, to: "\(path)/000000000000000000\(base).log")
         }
+        disk.write([], to: "\(path)/.martlet_segments.10.20")
         if isMarked { disk.write([], to: "\(path)/.martlet_sparse.11.20") }
         _ = try start()
-        #expect(
-            shard.replicaManager.partitions[PartitionKey(id, 0)]?.log.logEndOffset
-                == (isMarked ? 21 : 11))
+        let log = try #require(shard.replicaManager.partitions[PartitionKey(id, 0)]?.log)
+        #expect(log.logEndOffset == 31)
+        #expect(log.health.damagedRanges.map(\.offsets) == (isMarked ? [] : [11..<20]))
+        #expect(disk.names(path).filter { $0.hasPrefix(".martlet_") } == [PartitionLog.manifestName])
     }
 
     /// Regression test for simulation seed 5655. After a power failure, only the second of the future replica's two

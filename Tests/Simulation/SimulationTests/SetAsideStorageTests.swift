@@ -70,6 +70,9 @@ private final class SetAsideLog {
         log = try Self.open(on: files, history)
     }
 
+    /// Removes the manifest, so that recovery does not know which batches were synced.
+    func removeManifest() { disk.remove("\(Self.directory)/\(PartitionLog.manifestName)") }
+
     /// The contents of the segment file of each batch.
     var contents: [[UInt8]?] { places.map { disk.bytes(of: $0.path)?.array } }
 
@@ -165,9 +168,7 @@ struct SetAsideStorageTests {
             try test.restart()
             #expect(try test.offsets() == all, "bit \(bit)")
             #expect(test.log.logEndOffset == Offset(24), "bit \(bit)")
-            #expect(!test.log.recoveryReport.hasLostSyncedData, "bit \(bit)")
-            // A leader epoch that does not decrease within its segment cannot be recognized as corrupt.
-            guard !(12..<16).contains(bit / 8) else { continue }
+            #expect(!test.log.health.isIncomplete, "bit \(bit)")
             #expect(test.disk.bytes(of: place.path)?.array == original, "bit \(bit)")
         }
     }
@@ -180,7 +181,6 @@ struct SetAsideStorageTests {
                 test.disk.flipBit(bit % 8, ofByte: place.bytes.lowerBound + bit / 8, in: place.path)
             )
             try test.restart()
-            _ = try test.log.repairLeaderEpochs(above: LeaderEpoch(2), isOnlyReplica: false)
             #expect(try test.offsets() == all, "bit \(bit)")
             #expect(test.log.latestEpoch == LeaderEpoch(2), "bit \(bit)")
         }
@@ -196,7 +196,6 @@ struct SetAsideStorageTests {
         test.flipBit(6, ofByte: byte, inBatches: indexes)
         try test.restart(
             LogCheckpointState(recoveryPoint: byte == 13 && indexes == [2, 3] ? Offset(8) : .zero))
-        _ = try test.log.repairLeaderEpochs(above: LeaderEpoch(2), isOnlyReplica: false)
         #expect(test.contents == original)
         #expect(test.log.logEndOffset == Offset(24) && test.log.latestEpoch == LeaderEpoch(2))
     }
@@ -225,18 +224,17 @@ struct SetAsideStorageTests {
 
     @Test(arguments: [true, false])
     func
-        `a slightly raised leader epoch in several batches is repaired only without other replicas`(
+        `a raised leader epoch that no manifest covers is lowered by the only replica, and otherwise fetched again`(
             isOnlyReplica: Bool
         ) throws
     {
         let test = try SetAsideLog()
+        test.removeManifest()
         test.flipBit(2, ofByte: 15, inBatches: [10, 11])
         try test.restart()
-        #expect(
-            try test.log.repairLeaderEpochs(above: LeaderEpoch(3), isOnlyReplica: isOnlyReplica)
-                == isOnlyReplica)
+        if isOnlyReplica { #expect(try test.log.repairLeaderEpochs(above: LeaderEpoch(3))) }
         try test.log.markForRefetch(epochsAbove: LeaderEpoch(3))
-        #expect(test.log.gapOffset == (isOnlyReplica ? nil : Offset(20)))
+        #expect(test.log.loss?.refetchOffset == (isOnlyReplica ? nil : Offset(20)))
     }
 
     @Test func `a leader epoch that the checkpoint file lists is kept when the metadata is older`()
@@ -244,9 +242,9 @@ struct SetAsideStorageTests {
     {
         let test = try SetAsideLog()
         try test.restart()
-        #expect(try !test.log.repairLeaderEpochs(above: LeaderEpoch(1), isOnlyReplica: true))
+        #expect(try !test.log.repairLeaderEpochs(above: LeaderEpoch(1)))
         try test.log.markForRefetch(epochsAbove: LeaderEpoch(1))
-        #expect(test.log.gapOffset == nil && test.log.latestEpoch == LeaderEpoch(2))
+        #expect(test.log.loss?.refetchOffset == nil && test.log.latestEpoch == LeaderEpoch(2))
     }
 
     @Test func `a persisted log start offset survives a power loss until a truncation lowers it`()
@@ -277,8 +275,8 @@ struct SetAsideStorageTests {
         try test.restart()
         #expect(try test.offsets() == all.filter { $0 / 2 != Int64(index) })
         #expect(test.log.logEndOffset == Offset(24))
-        #expect(test.log.gapOffset == Offset(Int64(index) * 2))
-        #expect(test.log.recoveryReport.hasLostSyncedData)
+        #expect(test.log.loss?.refetchOffset == Offset(Int64(index) * 2))
+        #expect(test.log.health.isIncomplete)
         let entry = try #require(try test.store.entries().first).entry
         #expect(entry.impact == .committed)
         #expect(try test.store.size(of: entry) == Int64(test.places[index].bytes.count))
@@ -301,17 +299,19 @@ struct SetAsideStorageTests {
     @Test func `recovery truncates at an unwritten sector and sets the later batches aside`() throws
     {
         let test = try SetAsideLog { _ in SharedBytes([UInt8](repeating: 7, count: 2000)) }
-        try test.overwrite([UInt8](repeating: 0, count: 1024), at: 500, ofBatch: 5)
+        test.removeManifest()
+ try test.overwrite([UInt8](repeating: 0, count: 1024), at: 500, ofBatch: 5)
         try test.restart()
         #expect(try test.offsets() == all.filter { $0 < 10 })
         #expect(try test.setAsideOffsets() == all.filter { $0 >= 12 })
         #expect(try test.store.entries().map(\.entry.impact) == [.possiblyCommitted])
-        #expect(!test.log.recoveryReport.hasLostSyncedData)
+        #expect(!test.log.health.isIncomplete)
     }
 
     @Test func `recovery creates no entry for an incomplete last batch`() throws {
         let test = try SetAsideLog()
-        test.disk.resize(test.places[11].path, to: test.places[11].bytes.upperBound - 5)
+        test.removeManifest()
+ test.disk.resize(test.places[11].path, to: test.places[11].bytes.upperBound - 5)
         try test.restart()
         #expect(test.log.logEndOffset == Offset(22))
         #expect(try test.store.entries().isEmpty)
@@ -328,7 +328,7 @@ struct SetAsideStorageTests {
         test.disk.losePower()
         try test.restart()
         #expect(try test.offsets() == all.filter { $0 / 2 != 5 })
-        #expect(test.log.gapOffset == Offset(10))
+        #expect(test.log.loss?.refetchOffset == Offset(10))
     }
 
     @Test func `a stray log is moved into the store and expires after the retention time`() throws {

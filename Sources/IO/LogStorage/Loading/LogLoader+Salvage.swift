@@ -151,6 +151,9 @@ extension LogLoader {
         try local.manifest.beginSwap(of: segment.offsets)
         // The positions in the offset index are about to change.
         try log.removeIfPresent(segment.path(.offsetIndex))
+        // The new batches may abort transactions. An index of an invalid size is rebuilt, even after a crash.
+        let index = AtomicFile(fileSystem: fileSystem, path: segment.path(.transactionIndex))
+        try onDisk { () throws(FileError) in try index.replace(with: [0]).close() }
         try syncing { () throws(FileError) in try fileSystem.rename(temporary, to: path) }
         try log.syncDirectory()
     }

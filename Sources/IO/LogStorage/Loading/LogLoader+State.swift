@@ -28,7 +28,7 @@ extension LogLoader {
             return try log.truncateFully(andStartAt: log.logStartOffset, now: now)
         }
         try restoreOffsets(evidence, recoveryPoint: recoveryPoint)
-        try restoreProducers(examined, from: tailStart, evidence, legacy)
+        try restoreProducers(examined, from: tailStart, legacy)
         try storeManifest(replacing: evidence.manifest)
     }
 
@@ -123,7 +123,7 @@ extension LogLoader {
     // MARK: Producers and transaction indexes
 
     private func restoreProducers(
-        _ examined: [Examined], from tailStart: Offset, _ evidence: RecoveryEvidence,
+        _ examined: [Examined], from tailStart: Offset,
         _ legacy: LegacyMarkers
     ) throws(LogError) {
         guard log.configuration.tracksProducers else { return }
@@ -135,7 +135,7 @@ extension LogLoader {
             tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero)
         try log.rebuildTransactionIndexes(now: now) { segment in
             findings[segment.baseOffset]?.scannedFrom ?? replayStart < replayStart
-                || evidence.manifest?.head.swapRange?.contains(segment.baseOffset) == true
+                
         }
         try log.loadProducers(upTo: replayStart, now: now)
         try log.checkStartSnapshot(now: now)

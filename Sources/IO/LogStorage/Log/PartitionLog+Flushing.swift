@@ -175,12 +175,11 @@ extension PartitionLog {
         -> FlushRequest
     {
         let manifest = local.manifest.prepareSync(isCheckpoint: isCheckpoint)
-        var paths = paths + manifest.paths
-        if flushState.isTopicIDUnsynced {
+        var paths = paths + (manifest.isNeeded ? [.file(local.manifest.path)] : [])
+if flushState.isTopicIDUnsynced {
             paths.append(.file(PathName.join(directory, PartitionMetadataFile.name)))
         }
-        if flushState.directorySynced < flushState.directoryChanges,
-            !paths.contains(.directory(directory))
+        if flushState.directorySynced < flushState.directoryChanges || manifest.includesDirectory
         {
             paths.append(.directory(directory))
         }

@@ -116,6 +116,9 @@ extension PartitionLog {
             }
     }
 
+    /// True if the log has an offset gap, or has batches that this broker has not verified.
+    public var mayHaveOffsetGaps: Bool { segments.contains(where: \.mayHaveGaps) }
+
     /// Permits an offset gap before the batch that ends at `end`. Call this before the batch is written.
     ///
     /// The flush of the batch makes the permission durable. Only the log's first gap blocks on disk I/O, so that

@@ -26,7 +26,10 @@ final class ManifestFile: Sendable {
     struct SyncRequest: Sendable {
         /// The number of the last write that the request makes durable.
         var write: UInt64 = 0
-        var paths: [SyncPath] = []
+        /// True if the file must be synced.
+ var isNeeded = false
+ /// True if the file is new, so that its directory must be synced too.
+ var includesDirectory = false
     }
 
     private struct State {
@@ -213,16 +216,16 @@ final class ManifestFile: Sendable {
             else {
                 return SyncRequest()
             }
-            let entry: [SyncPath] = state.synced < state.created ? [.directory(directory)] : []
-            return SyncRequest(write: state.written, paths: [.file(path)] + entry)
-        }
+            return SyncRequest(write: state.written, isNeeded: true, includesDirectory: state.synced < state.created)
+}
     }
 
     /// Syncs the file on the calling thread.
     private func sync() throws(LogError) {
         let request = prepareSync(isCheckpoint: true)
         try syncing { () throws(FileError) in
-            for path in request.paths { try fileSystem.sync(path) }
+            if request.isNeeded { try fileSystem.sync(.file(path)) }
+ if request.includesDirectory { try fileSystem.syncDirectory(directory) }
         }
         state.withLock { $0.didSync(request.write) }
     }

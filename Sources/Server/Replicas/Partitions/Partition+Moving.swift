@@ -113,7 +113,7 @@ extension Partition {
         // The log may have been compacted while the copy was not being updated.
         let isCompacted =
             settings.cleaning != nil
-            || [log, copy].contains { $0.isCompacted(from: $0.logStartOffset) }
+            || log.isCompacted(from: log.logStartOffset) || copy.mayHaveOffsetGaps
         if isCompacted || !copy.health.isWhole || !sharesPrefix(with: copy) {
             try copy.truncateFully(andStartAt: log.logStartOffset, now: context.loop.wallTime)
         }

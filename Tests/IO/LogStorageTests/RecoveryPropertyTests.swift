@@ -1,0 +1,212 @@
+import Bytes
+import Model
+import Ports
+import ProducerState
+import Records
+import TestSupport
+import Testing
+
+@testable import LogStorage
+
+/// The two properties of recovery, over random histories and every kind of damage: an undamaged log is always reported
+/// as whole, and a damaged log never is.
+@Suite("Properties of log recovery")
+struct RecoveryPropertyTests {
+    enum Damage: CaseIterable {
+        case flippedBit, flippedBaseOffset, flippedLeaderEpoch, zeroedBytes
+        case shortenedSegment, removedSegment
+    }
+
+    enum ManifestDamage: CaseIterable { case flippedBit, zeroedSector, zeroedHead, shortened, removed }
+
+    /// Builds a log whose batches are all synced and described by the manifest.
+    private func syncedHistory(seed: Int, hasOtherReplicas: Bool = true) throws -> RecoveryHistory {
+        var history = try RecoveryHistory(seed: seed, hasOtherReplicas: hasOtherReplicas)
+        for _ in 0..<seed % 60 { try history.step() }
+        for _ in 0..<3 { try history.appendAsLeader() }
+        if history.log.segments.contains(where: \.spans.hasUnverified) {
+            // The scrubber's first pass verifies the segments that the log has adopted.
+            try history.log.roll(now: 1000)
+            try history.appendAsLeader()
+            try history.log.complete(history.log.prepareFlush())
+            #expect(try scrub(history.log))
+        }
+        try history.log.complete(history.log.prepareFlush())
+        return history
+    }
+
+    /// Verifies each segment as the scrubber does. Returns false if a segment is corrupt.
+    private func scrub(_ log: PartitionLog) throws -> Bool {
+        for segment in log.segments where segment.size > 0 {
+            var scan = SegmentIntegrityScan(segment, isSealed: false, epochs: log.epochs)
+            guard case .intact = try scan.step() else { return false }
+            try log.segmentVerified(scan)
+        }
+        return true
+    }
+
+    /// Reads the log in small fetches from a cold cache, and returns the batches that precede the first error.
+    private func served(by log: PartitionLog, maxBytes: Int) -> [RecordBatchHeader] {
+        var found: [RecordBatchHeader] = []
+        var offset = log.logStartOffset
+        while let slice = try? log.read(from: offset, upTo: log.logEndOffset, maxBytes: maxBytes, minOneBatch: true),
+            let bytes = try? slice.load(), !bytes.isEmpty, log.readCheck(for: slice).verify(bytes) == .valid(bytes.count)
+        {
+            var batches = RecordBatchSequence(bytes)
+            while let batch = try? batches.next() { found.append(batch.header) }
+            guard let next = found.last?.nextOffset, next > offset else { break }
+            offset = next
+        }
+        return found
+    }
+
+    /// Damages one of the log's `batches`, after `stop` has ended the process.
+    private func inflict(
+        _ damage: Damage, on history: inout RecoveryHistory, _ batches: [RecordBatchHeader],
+        whileStopped stop: (inout RecoveryHistory) throws -> Void
+    ) throws {
+        let batch = batches[history.random.nextInt(3) == 0 ? batches.count - 1 : history.random.nextInt(batches.count)]
+        let segment = history.log.segments[history.log.segmentIndex(for: batch.baseOffset)]
+        let (path, start) = (segment.path(.log), try segment.position(of: batch.baseOffset))
+        try stop(&history)
+        var bytes = try #require(history.system.contents(path))
+        let (byte, mask) = (start + history.random.nextInt(batch.sizeInBytes), UInt8(1) << history.random.nextInt(8))
+        switch damage {
+        case .flippedBit: bytes[byte] ^= mask
+        case .flippedBaseOffset: bytes[start + 7 - history.random.nextInt(8) * history.random.nextInt(2)] ^= mask
+        case .flippedLeaderEpoch: bytes[start + 15 - history.random.nextInt(4) * history.random.nextInt(2)] ^= mask
+        case .zeroedBytes: for index in start + 8..<min(bytes.count, start + 200) { bytes[index] = 0 }
+        case .shortenedSegment: bytes.removeSubrange((history.random.nextInt(2) == 0 ? start : byte)...)
+        case .removedSegment: return try history.system.remove(path)
+        }
+        history.system.write(bytes, to: path)
+    }
+
+    /// Stops the broker cleanly or kills it, and returns the checkpoint values for the next startup.
+    private func stop(_ history: inout RecoveryHistory) throws -> LogCheckpointState {
+        if history.random.nextInt(3) == 0 { return try history.close() }
+        if history.random.nextInt(2) == 0 { try history.checkpoint() }
+        history.system.crash(keepEverything: true)
+        return history.test.saved
+    }
+
+    @Test(arguments: 0..<150)
+    func `an undamaged log is whole after any history and any crash`(seed: Int) throws {
+        var history = try RecoveryHistory(seed: seed, hasOtherReplicas: seed % 3 > 0)
+        for _ in 0..<100 { try history.step() }
+    }
+
+    @Test(arguments: Damage.allCases, 0..<60)
+    func `a damaged log is never whole, never serves a wrong batch, and keeps the batches after the damage`(
+        damage: Damage, seed: Int
+    ) throws {
+        var history = try syncedHistory(seed: seed)
+        let (batches, end) = (try history.test.readAll(), history.log.logEndOffset)
+        var checkpoints = LogCheckpointState()
+        try inflict(damage, on: &history, batches) { checkpoints = try stop(&$0) }
+        try history.open(checkpoints)
+        // A checkpoint and another restart must not turn the damage into valid data.
+        for _ in 0..<2 {
+            let log = history.log
+            let served = served(by: log, maxBytes: seed % 2 == 0 ? 1 : 400)
+            #expect(batches.starts(with: served) && served.count < batches.count)
+            #expect(log.logEndOffset == end || log.logEndOffset < end && log.health.loss?.provenEnd == end)
+            // Startup does not read the batches below the recovery point, so the scrubber reports their damage.
+            #expect(try !log.health.isWhole || !scrub(log) && checkpoints.recoveryPoint > served.last?.nextOffset ?? .none)
+            try history.checkpoint()
+            try history.open(history.test.saved)
+        }
+    }
+
+    @Test(arguments: [Damage.flippedBaseOffset, .flippedLeaderEpoch], 0..<30)
+    func `a log without another replica restores a header field from its consecutive span`(
+        damage: Damage, seed: Int
+    ) throws {
+        var history = try syncedHistory(seed: seed, hasOtherReplicas: false)
+        try history.log.roll(now: 1000)
+        for _ in 0..<3 { try history.appendAsLeader() }
+        try history.log.complete(history.log.prepareFlush())
+        let batches = try history.test.readAll()
+        try inflict(damage, on: &history, batches.suffix(3)) { $0.system.crash(keepEverything: true) }
+        try history.open(history.test.saved)
+        #expect(try history.log.health.isWhole && history.test.readAll() == batches)
+    }
+
+    @Test(arguments: 0..<90)
+    func `a damaged transaction index never changes which transactions are aborted`(seed: Int) throws {
+        var history = try syncedHistory(seed: seed)
+        try history.test.append([("a", "v")], producer: 1000, sequence: 0, transactional: true, epoch: 1000)
+        var marker = try RecordBatchView(
+            RecordBatchBuilder.endTransaction(
+                EndTransactionMarker(isCommit: false, coordinatorEpoch: 0), producerID: 1000, producerEpoch: 0,
+                timestamp: 1000))
+        _ = try history.log.append(&marker, epoch: 1000, origin: .coordinator, now: 1000)
+        try history.checkpoint()
+        let data = try history.test.readAll().filter { $0.isTransactional && !$0.isControl }
+        func abortedBatches() throws -> [Bool] {
+            try data.map { batch in
+                try history.log.abortedTransactions(from: batch.baseOffset, to: batch.nextOffset)
+                    .contains { $0.producerID == batch.producerID }
+            }
+        }
+        let expected = try abortedBatches()
+        let checkpoints = try stop(&history)
+        let paths = history.system.names(TestLog.directory).map { "\(TestLog.directory)/\($0)" }
+            .filter { $0.hasSuffix(".txnindex") && history.system.contents($0)?.isEmpty == false }
+        let path = paths[history.random.nextInt(paths.count)]
+        var bytes = try #require(history.system.contents(path))
+        switch seed % 3 {
+        case 0: bytes.removeLast(AbortedTransaction.size)
+        default: bytes[history.random.nextInt(bytes.count)] ^= 1 << history.random.nextInt(8)
+        }
+        history.system.write(bytes, to: path)
+        try history.open(checkpoints)
+        #expect(try history.log.health.isWhole && abortedBatches() == expected)
+    }
+
+    @Test(arguments: ManifestDamage.allCases, 0..<30)
+    func `a damaged manifest never shortens a log and causes no report of a loss`(
+        damage: ManifestDamage, seed: Int
+    ) throws {
+        var history = try syncedHistory(seed: seed * 2 + 1)
+        try history.checkpoint()
+        let batches = try history.test.readAll()
+        let checkpoints = try stop(&history)
+        var bytes = try #require(history.system.contents(TestLog.manifestPath))
+        let byte = history.random.nextInt(bytes.count)
+        switch damage {
+        case .flippedBit: bytes[byte] ^= 1 << history.random.nextInt(8)
+        case .zeroedSector: for index in byte / 512 * 512..<min(bytes.count, byte / 512 * 512 + 512) { bytes[index] = 0 }
+        case .zeroedHead: for index in 0..<1024 { bytes[index] = 0 }
+        case .shortened: bytes.removeSubrange(byte...)
+        case .removed: break
+        }
+        history.system.write(bytes, to: TestLog.manifestPath)
+        if damage == .removed { try history.test.removeManifest() }
+        try history.expectWhole(batches, afterOpening: checkpoints)
+        for _ in 0..<10 { try history.step() }
+    }
+
+    @Test func `random histories reach every decision that the planner makes for an undamaged log`() throws {
+        var reached: Set<RecoveryBranch> = []
+        for seed in 0..<40 {
+            var history = try RecoveryHistory(seed: seed)
+            for _ in 0..<100 { try history.step() }
+            reached.formUnion(history.branches)
+        }
+        let forDamage: Set<RecoveryBranch> = [
+            .corruptionCut, .corruptionKept, .sealedSegmentTrimmed, .missingRangeKept, .missingRangeCut, .endLost,
+        ]
+        #expect(reached == Set(RecoveryBranch.allCases).subtracting(forDamage))
+    }
+
+    @Test func `copying compacted batches blocks on the disk once per log`() throws {
+        var history = try RecoveryHistory(seed: 1)
+        history.log.configuration.segmentBytes = 1 << 20
+        for _ in 0..<10 {
+            let bytes = try history.compactedBatches(from: history.log.logEndOffset, gaps: [1])
+            _ = try history.log.append(replicated: bytes, now: 1000)
+        }
+        #expect(history.system.syncs == 1 && history.system.directorySyncs == 1)
+    }
+}
