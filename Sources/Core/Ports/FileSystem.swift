@@ -103,6 +103,21 @@ public protocol FileSystem: AnyObject, Sendable {
     func makeFlusher(for directory: String) -> any Flusher
     /// The file descriptor pressure of the whole process. Does not block. Simulated file systems default to `ample`.
     var descriptorPressure: FileDescriptorPressure { get }
+    /// Returns the inodes of the file system that contains `path`, or nil if that file system does not limit them.
+    /// Simulated file systems default to nil.
+    func inodeCounts(at path: String) throws(FileError) -> InodeCounts?
+}
+
+/// The inodes of a file system. Each file and each directory uses one inode.
+public struct InodeCounts: Hashable, Sendable {
+    /// The inodes that are available to this process.
+    public let free: Int64
+    public let total: Int64
+
+    public init(free: Int64, total: Int64) {
+        self.free = free
+        self.total = total
+    }
 }
 
 /// An exclusive lock on a log directory, which prevents another process from using the directory.
@@ -139,6 +154,8 @@ public protocol File: AnyObject, Sendable {
 
 extension FileSystem {
     public var descriptorPressure: FileDescriptorPressure { .ample }
+
+    public func inodeCounts(at path: String) throws(FileError) -> InodeCounts? { nil }
 
     /// Syncs a file or directory by path, and blocks until it is durable.
     public func sync(_ path: SyncPath) throws(FileError) {

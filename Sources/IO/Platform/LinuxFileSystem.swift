@@ -90,6 +90,17 @@ public final class LinuxFileSystem: FileSystem {
         return Int64(try checked(result, "statvfs", path))
     }
 
+    public func inodeCounts(at path: String) throws(FileError) -> InodeCounts? {
+        var status = statvfs()
+        while unsafe statvfs(path, &status) != 0 {
+            guard errno == EINTR else { throw lastError("statvfs", path) }
+        }
+        // A file system that allocates inodes on demand, such as Btrfs, reports a total of zero.
+        guard status.f_files > 0 else { return nil }
+        return InodeCounts(
+            free: Int64(clamping: status.f_favail), total: Int64(clamping: status.f_files))
+    }
+
     public func volume(of path: String) throws(FileError) -> UInt64 {
         var fileStatus = stat()
         guard unsafe stat(path, &fileStatus) == 0 else { throw lastError("stat", path) }
