@@ -48,6 +48,7 @@ struct PartitionChangeBuilder {
     var longestLog: BrokerID?
     /// The brokers that their peers cannot connect to. Such a broker leads only if no other ISR member can lead.
     var unreachable: Set<BrokerID> = []
+    var spread = LeaderSpread()
     var recoveryState: LeaderRecoveryState
     var directories: [DirectoryID]
     private var replicas: [BrokerID]
@@ -178,7 +179,7 @@ extension PartitionChangeBuilder {
         if election == .preferred, let first = replicas.first, mayLead(first) { return first }
         if election == .successor, let first = isr.first(where: mayLead) { return first }
         if let leader = partition.leader, mayLead(leader) { return leader }
-        return replicas.first(where: mayLead)
+        return spread.nextLeader(of: replicas, mayLead: mayLead)
     }
 
     private func mayLead(_ broker: BrokerID) -> Bool {
