@@ -80,6 +80,13 @@ groups:
         annotations:
           summary: "A log directory of {{ $labels.instance }} has failed, is full or is stalled."
           description: "Its replicas accept no writes. The node's log names the directory and the cause."
+      - alert: MartletSlowReplica
+        expr: martlet_slow_replicas > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.broker }} has a slow {{ $labels.cause }} {{ $labels.directory }}"
+          description: "Its replicas have left the ISRs that do not need them. Check the disk or the network path."
       - alert: MartletDiskNearlyFull
         expr: martlet_log_directory_free_bytes / martlet_log_directory_total_bytes < 0.15
         for: 10m

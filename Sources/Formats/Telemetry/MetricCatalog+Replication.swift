@@ -16,6 +16,10 @@ extension MetricCatalog {
         "martlet_unusable_leader_logs", .gauge,
         "Partitions that this broker should lead but cannot serve, because it has no usable log. Must be 0."
     )
+    public static let slowReplicas = MetricDefinition(
+        "martlet_slow_replicas", .gauge, labels: ["broker", "cause", "directory"],
+        "1 for each slow disk or link that this broker has observed as a leader. The cause is disk or link."
+    )
     public static let partitions = MetricDefinition(
         "kafka_server_replicamanager_partitioncount", .gauge,
         "Replicas on this broker.")
@@ -41,6 +45,6 @@ extension MetricCatalog {
     static let replicationTable: [MetricDefinition] = [
         underReplicated, underMinISR, atMinISR, offlineReplicas, partitions, leaders, producerIDs,
         isrShrinks, isrExpands,
-        failedISRUpdates, fetcherMaxLag, unusableLeaderLogs,
+        failedISRUpdates, fetcherMaxLag, unusableLeaderLogs, slowReplicas,
     ]
 }

@@ -79,6 +79,7 @@ package final class Shard {
         context.loop.scheduleTimer(at: context.loop.now + PartitionGauges.interval) { [self] in
             context.node.health.dataLoopRan(context.index, at: context.loop.now)
             gauges.count(replicaManager, fetcherManager, fetchSessions)
+            replicaManager.checkSlowReplicas()
             coordinatorManager.updateGauges()
             shares.updateGauges()
             start()

@@ -15,6 +15,7 @@ struct FollowerProgress: Equatable, Sendable {
     var logStart = Offset.none
     /// The follower's copy of the whole log, until that copy is complete.
     var copy: LogCopy?
+    var timer = AcknowledgementTimer()
 
     /// Creates the progress of a follower. The follower initially counts as caught up, so that it has the full maximum
     /// lag time to send its first fetch.
@@ -34,6 +35,8 @@ struct FollowerProgress: Equatable, Sendable {
             // time.
             caughtUpAt = max(caughtUpAt, lastFetchAt)
         }
+        timer.acknowledged(
+            hasAdvanced: offset > acknowledgedEnd ?? offset, isBehind: offset < leaderEnd, now: now)
         acknowledgedEnd = offset
         lastFetchAt = now
         leaderEndAtLastFetch = leaderEnd

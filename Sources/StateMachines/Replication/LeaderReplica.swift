@@ -46,6 +46,9 @@ public struct LeaderReplica: Sendable {
     /// The offset below which the leader's own records count toward the high watermark.
     public private(set) var ownAcknowledgedEnd: Offset
     private var followers: [FollowerProgress]
+    private var ownTimer = AcknowledgementTimer()
+    /// The earliest time at which a slow leader proposes a leadership transfer again.
+    private var nextSlowHandOver = Instant.zero
     /// The topic's minimum ISR size (`min.insync.replicas`).
     public private(set) var minInSync: Int
 
@@ -85,17 +88,21 @@ public struct LeaderReplica: Sendable {
     // MARK: Log events
 
     /// Records that the leader has appended batches up to `end`.
-    public mutating func appended(upTo end: Offset) {
+    public mutating func appended(upTo end: Offset, now: Instant) {
         precondition(end >= logEnd, "a leader's log must not shrink")
+        guard end > logEnd else { return }
         logEnd = end
+        ownTimer.recordsAppended(now: now)
+        for index in followers.indices { followers[index].timer.recordsAppended(now: now) }
     }
 
     /// Counts the leader's own records below `end` toward the high watermark. Call this once they are synced, or once
     /// they are written if the topic requires no sync. Returns true if the high watermark advanced.
-    public mutating func acknowledgedBySelf(upTo end: Offset) -> Bool {
+    public mutating func acknowledgedBySelf(upTo end: Offset, now: Instant) -> Bool {
         precondition(end <= logEnd, "only appended records can be acknowledged")
         guard end > ownAcknowledgedEnd else { return false }
         ownAcknowledgedEnd = end
+        ownTimer.acknowledged(hasAdvanced: true, isBehind: end < logEnd, now: now)
         return advanceHighWatermark()
     }
 
@@ -221,6 +228,53 @@ public struct LeaderReplica: Sendable {
         return ISRChange(
             leaderEpoch: leaderEpoch, partitionEpoch: partitionEpoch, members: members,
             isRecovering: isRecovering)
+    }
+
+    // MARK: Slow replicas
+
+    /// The delay before a slow leader repeats a leadership transfer. Apache Kafka's controllers reject every attempt.
+    static let slowHandOverBackoff = Duration.seconds(10)
+
+    /// Returns the latencies of the replicas since the previous call, or an empty list if the partition was idle.
+    public mutating func takeLatencies(now: Instant) -> [ReplicaLatency] {
+        guard
+            ownTimer.hasMeasurement(at: now)
+                || followers.contains(where: { $0.timer.hasMeasurement(at: now) })
+        else { return [] }
+        var readings = [ownTimer.takeReading(of: id, isInSync: true, now: now)]
+        for index in followers.indices {
+            let follower = followers[index].id
+            readings.append(
+                followers[index].timer.takeReading(
+                    of: follower, isInSync: inSyncReplicas.contains(follower), now: now))
+        }
+        return readings.compactMap { $0 }
+    }
+
+    /// Returns true if the ISR members other than `replicas` satisfy `min.insync.replicas`.
+    public func canCommit(without replicas: [BrokerID]) -> Bool {
+        inSyncReplicas.count { !replicas.contains($0) } >= max(effectiveMinInSync, 1)
+    }
+
+    /// Proposes an ISR without the `slow` replicas, if the other members satisfy `min.insync.replicas`. If this replica
+    /// is slow, the change also transfers the leadership.
+    ///
+    /// - Parameter successorIndex: A number that selects the next leader. Consecutive numbers select different brokers.
+    public mutating func removeSlowReplicas(_ slow: [BrokerID], successorIndex: Int, now: Instant)
+        -> ISRChange?
+    {
+        defer { assertInvariants() }
+        guard pendingChange == nil, inSyncReplicas.contains(where: slow.contains),
+            canCommit(without: slow)
+        else { return nil }
+        let healthy = inSyncReplicas.filter { !slow.contains($0) }
+        guard slow.contains(id) else {
+            pendingChange = propose(healthy)
+            return pendingChange
+        }
+        guard now >= nextSlowHandOver else { return nil }
+        nextSlowHandOver = now + Self.slowHandOverBackoff
+        return handOver(to: healthy.sorted()[successorIndex % healthy.count])
     }
 
     // MARK: Controller events

@@ -106,6 +106,30 @@ class Slowness(unittest.TestCase):
             node.wait_ready()
             self.assertEqual(metric(node, "kafka_log_logmanager_offlinelogdirectorycount"), 0)
 
+    def test_leader_with_a_slow_disk_leaves_the_isr_and_its_successor_names_the_disk(self):
+        self.prepare(3, min_insync_replicas=2)
+        slow, *others = self.nodes
+        for node in others:
+            node.prefix = []
+        self.cluster.start()
+        self.cluster.create_topic("orders", 3)
+        self.send("orders", 3)()
+        self.slow_down("sync", 500)
+        directory = slow.properties["log.dirs"]
+        series = f'martlet_slow_replicas{{broker="{slow.number}",cause="disk",directory="{directory}"}}'
+
+        def is_out_of_all_isrs():
+            self.send("orders", 3)()
+            return sum(metric(n, "kafka_server_replicamanager_underreplicatedpartitions") for n in others) == 3
+
+        self.wait_until(is_out_of_all_isrs, "the slow broker has left the ISRs")
+        for node in others:
+            self.wait_until(lambda: metric(node, series) == 1, "the metric names the disk")
+            self.assertRegex(node.tail(1000), f"replicaSlow .*directory={directory}")
+        self.slow_down("sync", FOREVER_MS)
+        self.send("orders", 3)()
+        self.speed_up("sync")
+
     def test_liveness_probe_fails_after_the_only_log_directory_has_failed(self):
         self.prepare(1, replica_high_watermark_checkpoint_interval_ms=200)
         node = self.nodes[0]

@@ -64,6 +64,7 @@ FAULTS = [
     ("LogDirectoryUnavailable", {"kafka_log_logmanager_offlinelogdirectorycount": "1x60"}),
     ("LogDirectoryUnavailable", {"martlet_full_log_directories": "1x60"}),
     ("LogDirectoryUnavailable", {"martlet_stalled_log_directories": "1x60"}),
+    ("SlowReplica", {'martlet_slow_replicas{broker="2",cause="disk",directory="/data"}': "1x60"}),
     ("DiskNearlyFull", {"martlet_log_directory_free_bytes": "10x60"}),
     ("CorruptSegments", {"martlet_log_damaged_segments": "1x60"}),
     ("RecordsSetAside", {'martlet_set_aside_entries{impact="committed"}': "1x60"}),

@@ -74,7 +74,7 @@ struct VirtualReplica {
     /// Appends one record as the leader.
     func append() throws {
         try Self.append(Int(partition.log.logEndOffset.rawValue), to: partition.log)
-        partition.leader?.appended(upTo: partition.log.logEndOffset)
+        partition.leader?.appended(upTo: partition.log.logEndOffset, now: .zero)
         partition.syncIfNeeded()
     }
 

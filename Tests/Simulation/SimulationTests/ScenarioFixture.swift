@@ -12,18 +12,20 @@ struct ScenarioFixture {
     /// - Parameters:
     ///   - segmentBytes: The segment size of the workload's topic, or nil for the default.
     ///   - settings: The configuration of that topic.
+    ///   - interval: The time between two writes of the producer.
     init(
         _ seed: UInt64, _ plan: ClusterSpec = .combined(3), kind: ProducerKind = .idempotent,
-        segmentBytes: Int? = nil, settings: [(name: String, value: String)] = []
+        segmentBytes: Int? = nil, settings: [(name: String, value: String)] = [],
+        partitionCount: Int32 = 3, interval: Duration = .milliseconds(20)
     ) {
         cluster = SimulatedCluster(seed: seed, plan)
         workload = Workload(
-            on: cluster,
+            on: cluster, partitionCount: partitionCount,
             settings: settings + (segmentBytes.map { [("internal.segment.bytes", "\($0)")] } ?? []))
         cluster.start()
         #expect(cluster.waitUntilAllServing(within: .seconds(5)))
         #expect(workload.createTopic())
-        workload.start(1, every: .milliseconds(20), kind: kind)
+        workload.start(1, every: interval, kind: kind)
         cluster.time.advance(.milliseconds(500))
         workload.history.resetLongestGap()
     }
@@ -150,14 +152,14 @@ struct ScenarioFixture {
 
     /// Heals all links and restarts all nodes. Then expects full recovery, no lost acknowledged records and no
     /// violations.
-    func finish() {
+    func finish(inSyncWithin limit: Duration = .seconds(20)) {
         cluster.heal()
         for node in cluster.nodes {
             node.resume()
             node.start()
         }
         #expect(cluster.waitUntilAllServing(within: .seconds(20)))
-        #expect(waitUntilAllInSync(within: .seconds(20)))
+        #expect(waitUntilAllInSync(within: limit))
         #expect(workload.stop())
         workload.check()
         cluster.expectNoViolation()

@@ -102,12 +102,12 @@ struct LeaderHighWatermarkTests {
     @Test func `the high watermark advances only when every in-sync replica has synced the record`()
     {
         var it = leader()
-        it.appended(upTo: 5)
+        it.appended(upTo: 5, now: at(0))
         #expect(fetch(&it, 2, from: 5) == .recorded(highWatermarkMoved: false, change: nil))
         #expect(fetch(&it, 3, from: 4) == .recorded(highWatermarkMoved: false, change: nil))
         // The followers have the records, but the leader's own sync is still running.
         #expect(it.highWatermark == 0)
-        #expect(it.acknowledgedBySelf(upTo: 5) == true)
+        #expect(it.acknowledgedBySelf(upTo: 5, now: at(0)) == true)
         #expect(it.highWatermark == 4)
         #expect(fetch(&it, 3, from: 5) == .recorded(highWatermarkMoved: true, change: nil))
         #expect(it.highWatermark == 5)
@@ -115,8 +115,8 @@ struct LeaderHighWatermarkTests {
 
     @Test func `the high watermark does not decrease when a follower's fetch offset does`() {
         var it = leader()
-        it.appended(upTo: 5)
-        _ = it.acknowledgedBySelf(upTo: 5)
+        it.appended(upTo: 5, now: at(0))
+        _ = it.acknowledgedBySelf(upTo: 5, now: at(0))
         _ = fetch(&it, 2, from: 5)
         _ = fetch(&it, 3, from: 5)
         #expect(it.highWatermark == 5)
@@ -126,8 +126,8 @@ struct LeaderHighWatermarkTests {
 
     @Test func `the high watermark waits for an ISR member that has not fetched in this epoch`() {
         var it = leader(end: 9, highWatermark: 6)
-        it.appended(upTo: 10)
-        _ = it.acknowledgedBySelf(upTo: 10)
+        it.appended(upTo: 10, now: at(0))
+        _ = it.acknowledgedBySelf(upTo: 10, now: at(0))
         _ = fetch(&it, 2, from: 10)
         #expect(it.highWatermark == 6)
         #expect(!it.isHighWatermarkCurrent)
@@ -138,8 +138,8 @@ struct LeaderHighWatermarkTests {
 
     @Test func `the high watermark waits for the maximal ISR while an expansion is in flight`() {
         var it = leader(state(isr: [1, 2]))
-        it.appended(upTo: 5)
-        _ = it.acknowledgedBySelf(upTo: 5)
+        it.appended(upTo: 5, now: at(0))
+        _ = it.acknowledgedBySelf(upTo: 5, now: at(0))
         guard case .recorded(_, let change?) = fetch(&it, 3, from: 0) else {
             Issue.record("expected an ISR expansion for a follower at the high watermark")
             return
@@ -155,8 +155,8 @@ struct LeaderHighWatermarkTests {
 
     @Test func `an ISR shrink advances the high watermark only after the controller confirms it`() {
         var it = leader()
-        it.appended(upTo: 5)
-        _ = it.acknowledgedBySelf(upTo: 5)
+        it.appended(upTo: 5, now: at(0))
+        _ = it.acknowledgedBySelf(upTo: 5, now: at(0))
         _ = fetch(&it, 2, from: 5, now: at(40))
         let change = it.shrinkIfLagging(maxLag: .seconds(30), now: at(41))
         #expect(change?.members.map(\.id) == [1, 2])
@@ -169,11 +169,11 @@ struct LeaderHighWatermarkTests {
     @Test func `the leader proposes removing a lagging follower with a full disk immediately`() {
         var it = leader()
         #expect(it.followerDiskIsFull(3) == nil, "the follower's offset is still unknown")
-        it.appended(upTo: 5)
+        it.appended(upTo: 5, now: at(0))
         _ = fetch(&it, 2, from: 5)
         _ = fetch(&it, 3, from: 5)
         #expect(it.followerDiskIsFull(3) == nil, "the follower is caught up")
-        it.appended(upTo: 6)
+        it.appended(upTo: 6, now: at(0))
         #expect(it.followerDiskIsFull(3)?.members.map(\.id) == [1, 2])
         #expect(it.followerDiskIsFull(2) == nil, "another ISR change is in flight")
         _ = it.stateChanged(state(partitionEpoch: 8, isr: [1, 2]), now: at(1))
@@ -185,8 +185,8 @@ struct LeaderHighWatermarkTests {
     /// Builds a leader that has proposed removing replica 3, which has never fetched, from the ISR.
     private func shrinking() -> LeaderReplica {
         var it = leader()
-        it.appended(upTo: 5)
-        _ = it.acknowledgedBySelf(upTo: 5)
+        it.appended(upTo: 5, now: at(0))
+        _ = it.acknowledgedBySelf(upTo: 5, now: at(0))
         _ = fetch(&it, 2, from: 5, now: at(40))
         _ = it.shrinkIfLagging(maxLag: .seconds(30), now: at(41))
         return it
@@ -223,8 +223,8 @@ struct LeaderHighWatermarkTests {
 
     @Test func `the high watermark does not advance while the ISR is below min.insync.replicas`() {
         var it = leader(state(isr: [1]))
-        it.appended(upTo: 5)
-        #expect(it.acknowledgedBySelf(upTo: 5) == false)
+        it.appended(upTo: 5, now: at(0))
+        #expect(it.acknowledgedBySelf(upTo: 5, now: at(0)) == false)
         #expect(!it.hasEnoughInSync)
         #expect(it.minInSyncChanged(to: 1) == true)
         #expect(it.highWatermark == 5)
@@ -300,7 +300,7 @@ struct LeaderISRTests {
         #expect(change?.members.map(\.id) == [3, 2])
         #expect(it.handOver(to: 2) == nil)
         // The controller may reject the change, so records that only the followers have synced are not committed.
-        it.appended(upTo: 6)
+        it.appended(upTo: 6, now: at(0))
         _ = it.followerFetched(2, brokerEpoch: 10, from: 6, isEligible: true, now: at(2))
         _ = it.followerFetched(3, brokerEpoch: 10, from: 6, isEligible: true, now: at(2))
         #expect(it.highWatermark == 5)
@@ -315,7 +315,7 @@ struct LeaderISRTests {
         _ = it.followerFetched(2, brokerEpoch: 10, from: 0, isEligible: true, now: at(1))
         _ = it.followerFetched(3, brokerEpoch: 10, from: 0, isEligible: true, now: at(1))
         #expect(it.shrinkIfLagging(maxLag: .seconds(30), now: at(100)) == nil)
-        it.appended(upTo: 1)
+        it.appended(upTo: 1, now: at(0))
         #expect(it.shrinkIfLagging(maxLag: .seconds(30), now: at(100))?.members.map(\.id) == [1])
     }
 

@@ -11,7 +11,7 @@ struct LogCopyTests {
 
     private func check(_ fetches: [Fetch], highWatermark: Offset = 100) -> LeaderReplica {
         var it = leader(state(isr: [1, 2]), end: 100, highWatermark: highWatermark)
-        it.appended(upTo: 110)
+        it.appended(upTo: 110, now: at(0))
         for fetch in fetches {
             let now = at(fetch.second)
             _ = it.followerFetched(
@@ -52,7 +52,7 @@ struct LogCopyTests {
             let isAccepted = it.continueCopy(
                 isLogEmpty: step.isLogEmpty, deleteRetention: .seconds(1), now: at(step.second))
             #expect(isAccepted == step.isAccepted, "at second \(step.second)")
-            it.appended(upTo: it.logEnd + 10)
+            it.appended(upTo: it.logEnd + 10, now: at(0))
             it.endCopyIfComplete(leaderHighWatermark: 0, lastEpoch: step.isComplete ? 3 : 2)
         }
     }

@@ -38,6 +38,12 @@ extension SettingTables {
                     + "broker that most of its peers report. At least 4000 is used. -1 disables the reports."
             ),
             .int(
+                "replica.slow.threshold.ms", 100, valid: .atLeast(-1),
+                "Martlet only. A replica is slow if, for ten seconds, it needs at least this long to "
+                    + "acknowledge records, and four times as long as the other replicas. It then leaves "
+                    + "the ISR while the other replicas satisfy min.insync.replicas. -1 disables the detection."
+            ),
+            .int(
                 "leader.isolation.timeout.ms", 1500, valid: .atLeast(-1),
                 "Martlet only. How long a leader without a lease waits for a Fetch request from "
                     + "an in-sync follower before it redirects its clients. At least three times "

@@ -12,9 +12,11 @@ extension RequestScope {
     func trackFetch(_ request: FetchRequest, by reader: FetchClient) {
         guard let connection else { return }
         switch reader {
-        case .follower(let id, _):
+        case .follower(let id, let epoch):
             guard connection.isFromNode == true else { return }
             connection.usage.follower = id
+            SlowDiskReport(in: request.unknownTaggedFields)?.deliver(
+                from: id, epoch: epoch, to: shard.context)
             guard !shard.context.node.lease.isHeld(at: shard.context.loop.now) else { return }
             shard.controlPlane?.run { $0.isolationMonitor?.followerFetched(id) }
         case .consumer:

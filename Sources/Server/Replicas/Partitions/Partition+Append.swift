@@ -236,7 +236,7 @@ extension Partition {
 
     private func appendedAsLeader(bytes: Int, records: Int) {
         let end = log.logEndOffset
-        leader?.appended(upTo: end)
+        leader?.appended(upTo: end, now: context.loop.now)
         context.metrics.recordAppend(topic: name.topic, bytes: bytes, records: records)
         syncIfNeeded()
         fetchWatches.fireFollowers()

@@ -73,12 +73,14 @@ extension Partition {
         fetch target: FetchPartitionParams, by follower: BrokerID, brokerEpoch: BrokerEpoch
     ) -> FetchPartitionResult? {
         guard leader != nil, !target.hasDiverged else { return nil }
+        let isEligible =
+            !target.isFollowerDiskFull && replicaManager.isEligibleForISR(follower, brokerEpoch)
+            && max(target.logStartOffset, .zero) >= log.earliestOffset
+            && !replicaManager.isKeptOutOfISR(follower, of: self)
         guard
             let outcome = leader?.followerFetched(
                 follower, brokerEpoch: brokerEpoch, from: target.fetchOffset,
-                isEligible: !target.isFollowerDiskFull
-                    && max(target.logStartOffset, .zero) >= log.earliestOffset
-                    && replicaManager.isEligibleForISR(follower, brokerEpoch),
+                isEligible: isEligible,
                 now: context.loop.now)
         else { return nil }
         switch outcome {

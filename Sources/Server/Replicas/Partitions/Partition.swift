@@ -341,7 +341,9 @@ package final class Partition {
     func acknowledged(upTo end: Offset) {
         if leader != nil {
             // A leader never truncates, so the log cannot have been truncated since the sync began.
-            if leader?.acknowledgedBySelf(upTo: min(end, log.logEndOffset)) == true {
+            if leader?.acknowledgedBySelf(upTo: min(end, log.logEndOffset), now: context.loop.now)
+                == true
+            {
                 highWatermarkMoved()
             }
         } else if follower != nil {

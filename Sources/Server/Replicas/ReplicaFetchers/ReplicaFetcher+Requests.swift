@@ -24,6 +24,25 @@ extension ReplicaFetcher {
             Int32(clamping: node.memory.replicaFetchBytes / fetcherCount))
     }
 
+    /// The report for the leader, or nil if the disk is healthy. A sync counts as slow if it explains at least half of
+    /// the latency that makes a replica slow.
+    private var slowDiskReport: SlowDiskReport? {
+        let monitor = context.node.slowReplicas
+        guard let threshold = monitor.threshold else { return nil }
+        let (slow, isSyncSlow) = (monitor.current, lastSyncLatency >= threshold / 2)
+        guard isSyncSlow || slow.contains(where: { $0.location.broker == context.nodeID }),
+            let partition = members.values.min(by: { $0.partition.name < $1.partition.name })?
+                .partition,
+            let state = context.image.partition(partition.key),
+            let location = context.location(of: context.nodeID, in: state)
+        else { return nil }
+        let own = slow.first { $0.location == location }
+        guard isSyncSlow || own != nil else { return nil }
+        return SlowDiskReport(
+            directory: location.directory, path: partition.directory.path,
+            confirmation: own.map { .init(latency: $0.latency, reference: $0.reference) })
+    }
+
     func nextRequest() -> FetchRequest {
         let settings = context.node.fetchSettings
         var request = FetchRequest()
@@ -38,6 +57,7 @@ extension ReplicaFetcher {
         let isFull = directory?.isFull == true || directory?.isStalled == true
         let least = Int32(FetchParams.fullDiskMaxBytes)
         request.maxBytes = isFull ? least : max(responseMaxBytes, least + 1)
+        if let report = slowDiskReport { request.unknownTaggedFields = [report.field] }
         request.sessionID = sessionID
         request.sessionEpoch = sessionEpoch
         if sessionID != 0 { sessionEpoch = sessionEpoch == .max ? 1 : sessionEpoch + 1 }

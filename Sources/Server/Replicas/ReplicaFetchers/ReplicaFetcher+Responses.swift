@@ -165,6 +165,7 @@ extension ReplicaFetcher {
         if partition.canAcknowledgeLogEnd {
             markChanged(member)
         } else {
+            if syncing == 0 { syncStart = context.loop.now }
             member.isSyncing = true
             syncing += 1
         }

@@ -47,6 +47,10 @@ final class ReplicaFetcher {
     var unappliedOffsets: [PartitionKey: FetchResponse.PartitionData] = [:]
     /// The number of partitions waiting for a sync. No request is sent until they are durable.
     var syncing = 0
+    /// The time of the response whose records are being synced.
+    var syncStart: Instant?
+    /// The time that the records of the latest response took to become durable.
+    private(set) var lastSyncLatency = Duration.zero
     var failures = 0
     private var isFetchScheduled = false
     /// True from the time that a connection to the leader is established until its disconnect has been handled.
@@ -111,6 +115,7 @@ final class ReplicaFetcher {
         guard member.isSyncing, partition.canAcknowledgeLogEnd else { return }
         member.isSyncing = false
         syncing -= 1
+        if syncing == 0, let start = syncStart.take() { lastSyncLatency = context.loop.now - start }
         markChanged(member)
         scheduleFetch()
     }

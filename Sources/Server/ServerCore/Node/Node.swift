@@ -23,6 +23,7 @@ public final class Node: Sendable {
     /// The lease that allows this broker to serve requests as a partition leader.
     public let lease = SharedLeaseExpiry()
     public let health: NodeHealth
+    public let slowReplicas: SlowReplicaMonitor
     public let disconnectedLeaders = DisconnectedLeaders()
     public let replicaHistory = ReplicaHistory()
     public let setAside: SetAsideRegistry
@@ -123,6 +124,9 @@ public final class Node: Sendable {
             configuration.settings.hasAuthorizer
             ? DenialLog(logging, on: world.dataLoops.first ?? world.metadataLoop) : nil
         health = NodeHealth(dataLoopCount: world.dataLoops.count)
+        slowReplicas = SlowReplicaMonitor(
+            thresholdMs: configuration.settings.int("replica.slow.threshold.ms"), log: log,
+            metrics: metrics)
         dynamicConfig = DynamicBrokerConfig(
             configuration, world: world, security: security, resolver: resolveVariables, log: log)
         setAside = SetAsideRegistry(configuration.settings)

@@ -1,0 +1,99 @@
+internal import LogManager
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Replication
+internal import ServerCore
+
+/// The driver of `SlowReplicaDetector`, which keeps slow disks and links out of the ISRs (decision 0355).
+extension ReplicaManager {
+    /// Passes the latencies of this shard's partitions to the detector, and removes the slow replicas from the ISRs.
+    /// Called once a second on every shard. The call on the first shard also ends the detector's interval.
+    package func checkSlowReplicas() {
+        let (monitor, now) = (context.node.slowReplicas, context.loop.now)
+        guard let threshold = monitor.threshold else { return }
+        let latencyMin = monitor.isIdle ? threshold : .zero
+        for partition in partitionsWithMeasurements(atLeast: latencyMin, now: now) {
+            record(partition.latencies, of: partition.partition)
+        }
+        if context.index == 0 {
+            monitor.update { detector in
+                detector.endInterval(now: now) {
+                    context.image.broker($0.broker)?.epoch == $0.brokerEpoch
+                }
+            }
+        }
+        let slow = monitor.current
+        guard !slow.isEmpty else { return }
+        var handOverCount = context.index
+        for partition in partitionsInOrder where partition.leader != nil {
+            let replicas = slowReplicas(of: partition, among: slow)
+            let change = partition.leader?.removeSlowReplicas(
+                replicas, successorIndex: handOverCount, now: now)
+            guard let change else { continue }
+            if replicas.contains(context.nodeID) { handOverCount += 1 }
+            propose(change, for: partition)
+        }
+    }
+
+    /// Returns true if `follower` must stay out of the partition's ISR because it is slow.
+    func isKeptOutOfISR(_ follower: BrokerID, of partition: Partition) -> Bool {
+        let slow = context.node.slowReplicas.current
+        guard !slow.isEmpty else { return false }
+        let replicas = slowReplicas(of: partition, among: slow)
+        return replicas.contains(follower) && partition.leader?.canCommit(without: replicas) == true
+    }
+
+    /// Takes the measurements of all led partitions, and returns those that reach `latencyMin`, sorted by partition.
+    private func partitionsWithMeasurements(atLeast latencyMin: Duration, now: Instant)
+        -> [(partition: Partition, latencies: [ReplicaLatency])]
+    {
+        var measured: [(partition: Partition, latencies: [ReplicaLatency])] = []
+        for partition in partitions.values {
+            guard let latencies = partition.leader?.takeLatencies(now: now),
+                latencies.contains(where: { $0.isCurrent && $0.latency >= latencyMin })
+            else { continue }
+            measured.append((partition, latencies))
+        }
+        return measured.sorted { $0.partition.name < $1.partition.name }
+    }
+
+    private func record(_ latencies: [ReplicaLatency], of partition: Partition) {
+        guard let state = context.image.partition(partition.key) else { return }
+        let samples = latencies.compactMap { reading in
+            context.location(of: reading.replica, in: state).map {
+                SlowReplicaDetector.Sample(reading, at: $0)
+            }
+        }
+        context.node.slowReplicas.record { detector in
+            detector.record(samples, isSynced: partition.settings.flushBeforeAck)
+            guard let own = context.location(of: context.nodeID, in: state) else { return }
+            // The leader's own acknowledgements use no network link.
+            detector.slowSyncReported(at: own, path: partition.directory.path)
+        }
+    }
+
+    /// Returns the partition's replicas that are in a slow location. A replica that a reassignment is waiting for does
+    /// not count, because the reassignment completes only when that replica is in the ISR.
+    private func slowReplicas(of partition: Partition, among slow: [SlowReplica]) -> [BrokerID] {
+        guard let state = context.image.partition(partition.key) else { return [] }
+        let isShrinking = state.removingReplicas.count > state.addingReplicas.count
+        return state.replicas.filter { replica in
+            let isAwaited =
+                isShrinking
+                ? !state.removingReplicas.contains(replica) : state.addingReplicas.contains(replica)
+            let location = context.location(of: replica, in: state)
+            return !isAwaited && slow.contains { $0.location == location }
+        }
+    }
+}
+
+extension ShardContext {
+    /// Returns the location of a partition's replica, or nil if its broker is fenced.
+    func location(of replica: BrokerID, in state: PartitionImage) -> ReplicaLocation? {
+        guard let broker = image.broker(replica), !broker.isFenced,
+            let directory = state.directory(on: replica)
+        else { return nil }
+        return ReplicaLocation(broker: replica, brokerEpoch: broker.epoch, directory: directory)
+    }
+}

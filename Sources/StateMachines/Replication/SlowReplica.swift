@@ -1,0 +1,59 @@
+public import Model
+
+/// A log directory of a broker process. All replicas in the directory share its disk and the broker's network link.
+public struct ReplicaLocation: Hashable, Comparable, Sendable {
+    public let broker: BrokerID
+    public let brokerEpoch: BrokerEpoch
+    /// The directory as the partition's metadata names it.
+    public let directory: DirectoryID
+
+    public init(broker: BrokerID, brokerEpoch: BrokerEpoch, directory: DirectoryID) {
+        self.broker = broker
+        self.brokerEpoch = brokerEpoch
+        self.directory = directory
+    }
+
+    public static func < (a: Self, b: Self) -> Bool {
+        let (left, right) = (a.directory.uuid, b.directory.uuid)
+        return (a.broker, a.brokerEpoch, left.high, left.low)
+            < (b.broker, b.brokerEpoch, right.high, right.low)
+    }
+}
+
+/// A location whose replicas acknowledge records much later than the other replicas of their partitions.
+public struct SlowReplica: Hashable, Sendable, CustomStringConvertible {
+    public enum Cause: Hashable, Sendable {
+        /// The syncs of the log directory at `path` are slow.
+        case disk(path: String)
+        /// The follower has not reported slow syncs, so the time is spent between the two brokers.
+        case link
+    }
+
+    public let location: ReplicaLocation
+    public let cause: Cause
+    /// The latest measurement of the slow replicas.
+    public let latency: Duration
+    /// The latency of the other replicas at the time of that measurement.
+    public let reference: Duration
+
+    public var description: String {
+        let broker = location.broker.rawValue
+        let subject =
+            switch cause {
+            case .disk(let path): "The disk of \(path) on broker \(broker)"
+            case .link: "The network link from the partition leader to broker \(broker)"
+            }
+        return "\(subject) is slow: it acknowledges records in \(latency.inMilliseconds) ms, "
+            + "and the other replicas in \(reference.inMilliseconds) ms."
+    }
+
+    public var remedy: String {
+        switch cause {
+        case .disk:
+            "Check the disk's health and its I/O limits. Replace the disk, or move its replicas."
+        case .link:
+            "Check the network path and the load of that broker. If the distance to the broker explains "
+                + "the latency, raise replica.slow.threshold.ms."
+        }
+    }
+}

@@ -1,0 +1,179 @@
+public import Model
+
+/// The state machine that finds slow disks and slow links among the replicas of the partitions that one broker leads
+/// (decision 0355).
+///
+/// In each interval, every partition with writes casts a vote on each of its replicas. The replica is an *outlier* if
+/// its latency is at least `threshold`, and at least `outlierFactor` times the median of the partition's replicas. If
+/// all replicas are slow, the median is high, and no replica is an outlier. The votes are counted per
+/// `ReplicaLocation`, so a partition with few writes benefits from the measurements of the other partitions.
+///
+///     healthy ── an outlier ─▶ suspected ── an outlier for `detectionTime` ─▶ slow
+///        ▲◀── enough normal intervals ─┘                                       │
+///        └◀───────────────────── no outlier for the hold time ─────────────────┘
+///
+/// The hold time doubles whenever a location becomes slow again, which limits how often its ISRs change.
+public struct SlowReplicaDetector: Sendable {
+    static let outlierFactor = 4
+    /// How long a location must be an outlier before it is slow. A shorter delay, such as one long sync, is ignored.
+    static let detectionTime = Duration.seconds(10)
+    static let holdTimeMin = Duration.seconds(20)
+    static let holdTimeMax = Duration.seconds(320)
+    /// How long a location must stay healthy before its hold time returns to `holdTimeMin`.
+    static let relapseWindow = Duration.seconds(600)
+    /// A location's score rises by one after an interval as an outlier, and falls by one after a normal interval.
+    /// An outlier with a lower score than `persistentScore` neither becomes slow nor extends its hold time.
+    private static let persistentScore = 3
+    private static let scoreMax = 5
+
+    /// The measurement of one replica of a partition.
+    public struct Sample: Sendable {
+        let location: ReplicaLocation
+        let reading: ReplicaLatency
+
+        public init(_ reading: ReplicaLatency, at location: ReplicaLocation) {
+            self.location = location
+            self.reading = reading
+        }
+    }
+
+    private enum State {
+        case healthy
+        case suspected(since: Instant)
+        case slow(until: Instant)
+    }
+
+    private struct History {
+        var state = State.healthy
+        var score = 0
+        var holdTime = SlowReplicaDetector.holdTimeMin
+        /// The time at which the location last stopped being slow.
+        var recoveredAt: Instant?
+        var cause = SlowReplica.Cause.link
+        var latency = Duration.zero
+        var reference = Duration.zero
+        /// The outlier votes minus the normal votes of this interval, or nil without a vote. Partitions that
+        /// acknowledge without a sync do not test the disk, so their votes count only if there are no other votes.
+        var syncedVotes: Int?
+        var unsyncedVotes: Int?
+    }
+
+    /// The lowest latency of an outlier (`replica.slow.threshold.ms`).
+    public let threshold: Duration
+    /// The locations that are suspected or slow, or that were slow within `relapseWindow`.
+    private var histories: [ReplicaLocation: History] = [:]
+
+    public init(threshold: Duration) { self.threshold = threshold }
+
+    // MARK: Events
+
+    /// Counts the votes of one partition in the current interval.
+    ///
+    /// - Parameter isSynced: True if the partition's replicas sync records before they acknowledge them.
+    public mutating func record(_ samples: [Sample], isSynced: Bool) {
+        // Any other replica outside the ISR is catching up, so its large fetches are not comparable.
+        let samples = samples.filter { $0.reading.isInSync || isSlow($0.location) }
+        guard samples.count > 1 else { return }
+        let median = samples.map(\.reading.latency).sorted()[(samples.count - 1) / 2]
+        for sample in samples where sample.reading.isCurrent {
+            let latency = sample.reading.latency
+            let isOutlier = latency >= threshold && latency >= median * Self.outlierFactor
+            guard var history = histories[sample.location] ?? (isOutlier ? History() : nil) else {
+                continue
+            }
+            if isOutlier { (history.latency, history.reference) = (latency, median) }
+            let vote = isOutlier ? 1 : -1
+            if isSynced {
+                history.syncedVotes = (history.syncedVotes ?? 0) + vote
+            } else {
+                history.unsyncedVotes = (history.unsyncedVotes ?? 0) + vote
+            }
+            histories[sample.location] = history
+        }
+    }
+
+    /// Attributes the latency of `location` to its disk, because a sync of the directory at `path` was slow.
+    public mutating func slowSyncReported(at location: ReplicaLocation, path: String) {
+        histories[location]?.cause = .disk(path: path)
+    }
+
+    /// Treats a follower as slow because it has found, as a leader, that its own disk is slow. The follower would
+    /// otherwise rejoin the ISR right after it has handed the leadership over.
+    public mutating func slowDiskConfirmed(
+        at location: ReplicaLocation, path: String, latency: Duration, reference: Duration,
+        now: Instant
+    ) {
+        guard !isSlow(location) else { return }
+        var history = histories[location] ?? History()
+        (history.cause, history.latency, history.reference) = (
+            .disk(path: path), latency, reference
+        )
+        history.score = Self.scoreMax
+        Self.markSlow(&history, now: now)
+        histories[location] = history
+    }
+
+    /// Ends the current interval, and evaluates its votes.
+    ///
+    /// - Parameter isRegistered: Returns false for a location whose broker has restarted or was removed.
+    public mutating func endInterval(now: Instant, isRegistered: (ReplicaLocation) -> Bool) {
+        histories = histories.filter { isRegistered($0.key) }.compactMapValues { history in
+            var history = history
+            Self.evaluate(&history, now: now)
+            guard case .healthy = history.state else { return history }
+            let isRecent = history.recoveredAt.map { now - $0 < Self.relapseWindow } ?? false
+            return isRecent ? history : nil
+        }
+    }
+
+    private static func evaluate(_ history: inout History, now: Instant) {
+        let isOutlier = (history.syncedVotes ?? history.unsyncedVotes).map { $0 >= 0 }
+        (history.syncedVotes, history.unsyncedVotes) = (nil, nil)
+        if let isOutlier {
+            history.score = min(max(history.score + (isOutlier ? 1 : -1), 0), scoreMax)
+        }
+        let isPersistent = isOutlier == true && history.score >= persistentScore
+        switch history.state {
+        case .healthy:
+            history.cause = .link
+            if isOutlier == true { history.state = .suspected(since: now) }
+        case .suspected(let since):
+            if history.score == 0 {
+                history.state = .healthy
+            } else if isPersistent, now - since >= detectionTime {
+                markSlow(&history, now: now)
+            }
+        case .slow(let until):
+            if isPersistent {
+                history.state = .slow(until: now + history.holdTime)
+            } else if now >= until {
+                (history.state, history.score, history.recoveredAt) = (.healthy, 0, now)
+            }
+        }
+    }
+
+    private static func markSlow(_ history: inout History, now: Instant) {
+        let isRelapse = history.recoveredAt.map { now - $0 < relapseWindow } ?? false
+        history.holdTime = isRelapse ? min(history.holdTime * 2, holdTimeMax) : holdTimeMin
+        history.state = .slow(until: now + history.holdTime)
+    }
+
+    // MARK: Queries
+
+    /// True if the detector tracks no location. Measurements below `threshold` then have no effect.
+    public var isIdle: Bool { histories.isEmpty }
+
+    public func isSlow(_ location: ReplicaLocation) -> Bool {
+        guard case .slow? = histories[location]?.state else { return false }
+        return true
+    }
+
+    /// The slow locations, sorted by broker.
+    public var slowReplicas: [SlowReplica] {
+        histories.filter { isSlow($0.key) }.sorted { $0.key < $1.key }.map {
+            SlowReplica(
+                location: $0.key, cause: $0.value.cause, latency: $0.value.latency,
+                reference: $0.value.reference)
+        }
+    }
+}
