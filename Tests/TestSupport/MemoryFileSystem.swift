@@ -324,7 +324,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
             if mode == 2, random.nextInt(3) == 0 {
                 var count = random.nextInt(written.count + 1)
                 // A sector is written atomically. Only the end of the file can be within a sector.
- if change.offset + count < bytes.count || index < node.changes.count - 1 {
+                if change.offset + count < bytes.count || index < node.changes.count - 1 {
                     count = max(0, count - (change.offset + count) % 512)
                 }
                 part = part.prefix(count)

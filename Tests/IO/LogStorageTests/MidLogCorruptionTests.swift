@@ -8,16 +8,16 @@ import Testing
 struct MidLogCorruptionTests {
     private let log = TestLog.directory + "/00000000000000000000.log"
 
-    /// Builds a log of ten batches that are `timestampStep` milliseconds apart. With `isRolled`, the last five are in a
-    /// second segment.
-    private func makeTest(isRolled: Bool = false, timestampStep: Int64 = 1000) throws -> TestLog {
+    /// Builds a log of ten batches. With `isRolled`, the last five are in a second segment.
+    private func makeTest(isRolled: Bool = false, isSynced: Bool = false) throws -> TestLog {
         var configuration = LogConfiguration()
         configuration.isOnlyCopy = true
         var test = try TestLog(configuration)
         for value in 0..<10 {
             if value == 5, isRolled { try test.log.roll(now: 0) }
-            try test.append([value], size: 200, time: Int64(value) * timestampStep)
+            try test.append([value], size: 200, time: Int64(value) * 1000)
         }
+        if isSynced { try test.log.complete(test.log.prepareFlush()) }
         return test
     }
 
@@ -57,24 +57,25 @@ struct MidLogCorruptionTests {
     }
 
     @Test func `an unreplicated log fails to open if a sealed segment is too short`() throws {
-        let test = try makeTest(isRolled: true, timestampStep: 3_600_000)
+        let test = try makeTest(isRolled: true, isSynced: true)
         let bytes = test.system.contents(log)!
         test.system.write(Array(bytes[..<(bytes.count / 5 * 4)]), to: log)
         #expect(midLogCorruption(in: test)?.position == bytes.count / 5 * 4)
     }
 
-    /// Recovery treats zeroed sectors as a torn write only if all later batches were written within a short time.
-    /// Otherwise it reports corruption.
-    @Test(arguments: [1000, 3_600_000] as [Int64])
-    func `zeroed sectors in a log count as a torn write only if the batches after them are recent`(
-        timestampStep: Int64
-    ) throws {
-        var test = try makeTest(timestampStep: timestampStep)
+    @Test(arguments: [true, false], [true, false])
+    func
+        `zeroed sectors count as a torn write only if the manifest shows that they were not synced`(
+            isSynced: Bool, hasManifest: Bool
+        ) throws
+    {
+        var test = try makeTest(isSynced: isSynced)
+        if !hasManifest { try test.removeManifest() }
         var bytes = test.system.contents(log)!
         let size = bytes.count / 10
         for place in (size * 3)..<(size * 6) { bytes[place] = 0 }
         test.system.write(bytes, to: log)
-        guard timestampStep == 1000 else {
+        guard hasManifest, !isSynced else {
             #expect(midLogCorruption(in: test)?.position == size * 3)
             return
         }
@@ -83,11 +84,15 @@ struct MidLogCorruptionTests {
         #expect(test.log.recoveryReport.truncatedBytes == size * 7)
     }
 
-    @Test func `an unreplicated log is truncated if only its last batch is corrupt`() throws {
-        var test = try makeTest()
+    @Test(arguments: [true, false])
+    func `an unreplicated log drops a corrupt last batch only if that batch was not synced`(
+        isSynced: Bool
+    ) throws {
+        var test = try makeTest(isSynced: isSynced)
         var bytes = test.system.contents(log)!
         bytes[bytes.count - 1] ^= 1
         test.system.write(bytes, to: log)
+        if isSynced { return #expect(midLogCorruption(in: test)?.position == bytes.count / 10 * 9) }
         try test.crashAndStart(keepEverything: true)
         #expect(test.log.logEndOffset == 9)
     }

@@ -61,7 +61,7 @@ struct MissingRecordsTests {
         if stop == .killedAfterCheckpoint { try test.checkpoint() }
         test.system.crash(keepEverything: true)
         try change(test.system)
- if wasUsedByKafka { try test.removeManifest() }
+        if wasUsedByKafka { try test.removeManifest() }
         var history = test.saved
         (history.wasCleanShutdown, history.wasUsedByKafka) = (stop == .clean, wasUsedByKafka)
         test.log = try TestLog.open(test.system, test.configuration, history)
@@ -98,7 +98,7 @@ struct MissingRecordsTests {
     private func repairFirst(_ test: TestLog, from other: TestLog) throws {
         let start = try #require(test.log.health.missingRanges.first).offsets.lowerBound
         let scan = try #require(test.log.scan(at: start, below: test.log.logEndOffset))
-        let job = try #require(try test.log.beginRepair(scan,  now: 2000))
+        let job = try #require(try test.log.beginRepair(scan, now: 2000))
         while true {
             switch try job.step() {
             case .inProgress: continue
@@ -240,7 +240,7 @@ struct MissingRecordsTests {
             var test = try written()
             try restart(&test) { try $0.remove(path(base)) }
             try test.log.acceptMissingRecords(now: 2000)
-try restart(&test)
+            try restart(&test)
             try expectIntact(test, like: test)
             #expect(try aborted(test) == expected)
             #expect(try test.readAll().count == 15)

@@ -84,7 +84,8 @@ struct PartitionLogFilesTests {
         try test.stopAndStart()
         #expect(
             test.system.names(TestLog.directory) == [
-                ".martlet_manifest.deleted", "00000000000000000000.index", "00000000000000000000.log",
+                ".martlet_manifest.deleted", "00000000000000000000.index",
+                "00000000000000000000.log",
                 "00000000000000000000.timeindex", "00000000000000000003.index",
                 "00000000000000000003.log", "00000000000000000003.snapshot",
                 "00000000000000000003.timeindex", "00000000000000000004.snapshot",
@@ -103,7 +104,7 @@ struct PartitionLogFilesTests {
     }
 
     private static let pathsOfFirstCommit: [SyncPath] = [
-.file(TestLog.manifestPath),
+        .file(TestLog.manifestPath),
         .file(TestLog.directory + "/partition.metadata"), .directory(TestLog.directory),
         .directory("/data"),
     ]

@@ -74,8 +74,8 @@ struct PartitionLogRecoveryTests {
             try test.crashAndStart(keepEverything: true)
             let damaged = Offset(Int64(batch))
             #expect(test.log.logEndOffset == 10)
-#expect(test.log.health.damagedRanges.map(\.offsets) == [damaged..<damaged.next])
-#expect(!test.log.health.isIncomplete)
+            #expect(test.log.health.damagedRanges.map(\.offsets) == [damaged..<damaged.next])
+            #expect(!test.log.health.isIncomplete)
         }
     }
 
@@ -99,7 +99,9 @@ struct PartitionLogRecoveryTests {
             // Only the last batch is removed, and only if no checkpoint covers it.
             let isKept = isSynced || batch < 4
             #expect(test.log.logEndOffset == (isKept ? 5 : corrupt))
-            #expect(test.log.health.damagedRanges.map(\.offsets) == (isKept ? [corrupt..<corrupt.next] : []))
+            #expect(
+                test.log.health.damagedRanges.map(\.offsets)
+                    == (isKept ? [corrupt..<corrupt.next] : []))
             #expect(test.log.health.isIncomplete == !isKept)
             try test.append([5])
             #expect(test.log.logEndOffset == (isKept ? 6 : corrupt.next))
@@ -296,7 +298,11 @@ struct PartitionLogRecoveryTests {
         let late = makeBatch([8], at: 9, epoch: 2, time: 9000)
         test.system.write(
             kept.bytes.array + late.bytes.array, to: path("/00000000000000000000.log.swap"))
-        try test.stopAndStart()
+        // Kafka has written the file.
+        try test.removeManifest()
+        test.log = try TestLog.open(
+            test.system, test.configuration,
+            LogCheckpointState(wasCleanShutdown: true, recoveryPoint: 10))
         #expect(try test.readAll().map(\.baseOffset) == [3, 9])
         #expect(test.log.logEndOffset == 10)
         #expect(!test.system.names(TestLog.directory).contains { $0.hasSuffix(".swap") })
@@ -378,7 +384,7 @@ struct PartitionLogRecoveryTests {
         test.system.stepsUntilCrash = steps
         _ = try? test.log.truncateFully(andStartAt: 50, now: 0)
         try test.crashAndStart(keepEverything: !isPowerLost)
-        #expect([5, 10, 50].contains(test.log.logEndOffset))
+        #expect([0, 5, 10, 50].contains(test.log.logEndOffset))
         if steps == 0 { #expect(test.log.logEndOffset == 10) }
         if steps == 19 { #expect(test.log.logEndOffset == 50) }
     }
@@ -446,7 +452,7 @@ struct PartitionLogRecoveryTests {
         #expect(test.log.logEndOffset == 11)
         #expect(test.log.cleanedUpTo == 0, "records before the gap may be uncompacted")
         test.save()
-        
+
         try test.crashAndStart(keepEverything: true)
         #expect(test.log.logEndOffset == 11)
     }

@@ -45,7 +45,8 @@ struct RecoveryHistory {
         case 16: try stopCleanly()
         case 17: try expectWhole(try test.readAll(), afterOpening: test.saved)
         case 18: try changeOnFullDisk()
-        default: try crash(losingPower: true, from: try test.readAll(), durableEnd: log.durableOffset)
+        default:
+            try crash(losingPower: true, from: try test.readAll(), durableEnd: log.durableOffset)
         }
     }
 
@@ -54,7 +55,8 @@ struct RecoveryHistory {
     private mutating func change() throws {
         switch random.nextInt(24) {
         case 0..<6: try appendAsLeader()
-        case 6..<9: _ = try log.append(replicated: compactedBatches(from: log.logEndOffset), now: 1000)
+        case 6..<9:
+            _ = try log.append(replicated: compactedBatches(from: log.logEndOffset), now: 1000)
         case 9..<13: try continueTransaction()
         case 13: epoch = epoch.next
         case 14: try log.roll(now: 1000)
@@ -75,20 +77,26 @@ struct RecoveryHistory {
     }
 
     mutating func appendAsLeader() throws {
-        try test.append((0...random.nextInt(2)).map { _ in ("k\(random.nextInt(5))", "v") }, epoch: epoch)
+        try test.append(
+            (0...random.nextInt(2)).map { _ in ("k\(random.nextInt(5))", "v") }, epoch: epoch)
     }
 
     private mutating func continueTransaction() throws {
         if openProducers.count < 2, random.nextInt(2) == 0 {
             let producer = ProducerID(nextProducer)
             nextProducer += 1
-            try test.append([("t\(nextProducer)", "v")], producer: producer, sequence: 0, transactional: true, epoch: epoch)
+            try test.append(
+                [("t\(nextProducer)", "v")], producer: producer, sequence: 0, transactional: true,
+                epoch: epoch)
             return openProducers.append(producer)
         }
-        guard let producer = log.producers?.open.first?.producerID else { return openProducers = [] }
+        guard let producer = log.producers?.open.first?.producerID else {
+            return openProducers = []
+        }
         let marker = EndTransactionMarker(isCommit: random.nextInt(3) == 0, coordinatorEpoch: 0)
         var batch = try RecordBatchView(
-            RecordBatchBuilder.endTransaction(marker, producerID: producer, producerEpoch: 0, timestamp: 1000))
+            RecordBatchBuilder.endTransaction(
+                marker, producerID: producer, producerEpoch: 0, timestamp: 1000))
         _ = try log.append(&batch, epoch: epoch, origin: .coordinator, now: 1000)
         openProducers.removeAll { $0 == producer }
     }
@@ -106,7 +114,8 @@ struct RecoveryHistory {
             options.partitionLeaderEpoch = epoch
             var builder = RecordBatchBuilder(options)
             builder.append(
-                timestamp: 1000, key: SharedBytes(utf8: "k\(random.nextInt(9))"), value: SharedBytes(utf8: "v"))
+                timestamp: 1000, key: SharedBytes(utf8: "k\(random.nextInt(9))"),
+                value: SharedBytes(utf8: "v"))
             writer.bytes(try builder.finish())
             next = options.baseOffset.next
         }
@@ -151,13 +160,15 @@ struct RecoveryHistory {
         guard log.segmentCount > 3 else { return }
         try checkpoint()
         let end = log.segments[1].baseOffset
-        try log.deleteUploadedSegments(below: end, age: nil, bytes: 0, highWatermark: end, now: 1000)?
+        try log.deleteUploadedSegments(
+            below: end, age: nil, bytes: 0, highWatermark: end, now: 1000)?
             .perform(on: system)
     }
 
     /// Empties the log, and continues it below its start or beyond its end.
     private mutating func restartElsewhere() throws {
-        let offset = random.nextInt(2) == 0 ? log.logEndOffset + 7 : Offset(log.logStartOffset.rawValue / 2)
+        let offset =
+            random.nextInt(2) == 0 ? log.logEndOffset + 7 : Offset(log.logStartOffset.rawValue / 2)
         try log.truncateFully(andStartAt: offset, now: 1000)
         try checkpoint()
     }
@@ -182,8 +193,10 @@ struct RecoveryHistory {
         var configuration = test.configuration
         configuration.adoptsRemoteSegments = log.remoteStartOffset != nil
         test.log = try PartitionLog.open(
-            TestLog.partition, topicID: TestLog.topicID, in: TestLog.directory, configuration: configuration,
-            history: history, salvage: SalvagePolicy(store: store, repairsSegments: true), on: system,
+            TestLog.partition, topicID: TestLog.topicID, in: TestLog.directory,
+            configuration: configuration,
+            history: history, salvage: SalvagePolicy(store: store, repairsSegments: true),
+            on: system,
             now: Timestamp(Int64(random.nextInt(1 << 30))))
         try log.setHasOtherReplicas(hasOtherReplicas)
         branches.formUnion(log.recoveryReport.branches)
@@ -195,11 +208,13 @@ struct RecoveryHistory {
     mutating func expectWhole(
         _ batches: [RecordBatchHeader], end: Offset? = nil, afterOpening history: LogCheckpointState
     ) throws {
-        let end = end ?? log.logEndOffset
+        let (start, end) = (log.logStartOffset, end ?? log.logEndOffset)
         system.crash(keepEverything: true)
         try open(history)
         try #require(log.health == ReplicaHealth())
-        try #require(try test.readAll() == batches)
+        try #require(
+            try test.readAll() == batches, "start \(start) became \(log.logStartOffset): \(history)"
+        )
         try #require(log.logEndOffset == end && log.recoveryReport.setAside.isEmpty)
     }
 
@@ -252,7 +267,8 @@ struct RecoveryHistory {
         let state = DeletedLogState(of: log, highWatermark: .zero)
         log.closeWithoutSync()
         let verified = try PartitionLog.verifyForRestore(
-            at: TestLog.directory, as: TestLog.partition, topicID: TestLog.topicID, state: state, on: system, now: 1000)
+            at: TestLog.directory, as: TestLog.partition, topicID: TestLog.topicID, state: state,
+            on: system, now: 1000)
         try expectWhole(batches, afterOpening: verified.checkpointState)
         test.saved = LogCheckpointState(logStartOffset: test.saved.logStartOffset)
         log.recoveryPointWritten(.zero)
@@ -271,7 +287,9 @@ struct RecoveryHistory {
     }
 
     /// Expects that a crash costs no synced batch, and neither moves a batch nor leaves a hole.
-    private mutating func crash(losingPower: Bool, from batches: [RecordBatchHeader]?, durableEnd: Offset) throws {
+    private mutating func crash(
+        losingPower: Bool, from batches: [RecordBatchHeader]?, durableEnd: Offset
+    ) throws {
         system.crash(keepEverything: !losingPower)
         try open(test.saved)
         try #require(log.health == ReplicaHealth(), "\(log.recoveryReport)")

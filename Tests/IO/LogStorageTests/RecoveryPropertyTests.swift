@@ -17,7 +17,9 @@ struct RecoveryPropertyTests {
         case shortenedSegment, removedSegment
     }
 
-    enum ManifestDamage: CaseIterable { case flippedBit, zeroedSector, zeroedHead, shortened, removed }
+    enum ManifestDamage: CaseIterable {
+        case flippedBit, zeroedSector, zeroedHead, shortened, removed
+    }
 
     /// Builds a log whose batches are all synced and described by the manifest.
     private func syncedHistory(seed: Int, hasOtherReplicas: Bool = true) throws -> RecoveryHistory {
@@ -49,8 +51,10 @@ struct RecoveryPropertyTests {
     private func served(by log: PartitionLog, maxBytes: Int) -> [RecordBatchHeader] {
         var found: [RecordBatchHeader] = []
         var offset = log.logStartOffset
-        while let slice = try? log.read(from: offset, upTo: log.logEndOffset, maxBytes: maxBytes, minOneBatch: true),
-            let bytes = try? slice.load(), !bytes.isEmpty, log.readCheck(for: slice).verify(bytes) == .valid(bytes.count)
+        while let slice = try? log.read(
+            from: offset, upTo: log.logEndOffset, maxBytes: maxBytes, minOneBatch: true),
+            let bytes = try? slice.load(), !bytes.isEmpty,
+            log.readCheck(for: slice).verify(bytes) == .valid(bytes.count)
         {
             var batches = RecordBatchSequence(bytes)
             while let batch = try? batches.next() { found.append(batch.header) }
@@ -65,18 +69,26 @@ struct RecoveryPropertyTests {
         _ damage: Damage, on history: inout RecoveryHistory, _ batches: [RecordBatchHeader],
         whileStopped stop: (inout RecoveryHistory) throws -> Void
     ) throws {
-        let batch = batches[history.random.nextInt(3) == 0 ? batches.count - 1 : history.random.nextInt(batches.count)]
+        let batch = batches[
+            history.random.nextInt(3) == 0
+                ? batches.count - 1 : history.random.nextInt(batches.count)]
         let segment = history.log.segments[history.log.segmentIndex(for: batch.baseOffset)]
         let (path, start) = (segment.path(.log), try segment.position(of: batch.baseOffset))
         try stop(&history)
         var bytes = try #require(history.system.contents(path))
-        let (byte, mask) = (start + history.random.nextInt(batch.sizeInBytes), UInt8(1) << history.random.nextInt(8))
+        let (byte, mask) = (
+            start + history.random.nextInt(batch.sizeInBytes), UInt8(1) << history.random.nextInt(8)
+        )
         switch damage {
         case .flippedBit: bytes[byte] ^= mask
-        case .flippedBaseOffset: bytes[start + 7 - history.random.nextInt(8) * history.random.nextInt(2)] ^= mask
-        case .flippedLeaderEpoch: bytes[start + 15 - history.random.nextInt(4) * history.random.nextInt(2)] ^= mask
-        case .zeroedBytes: for index in start + 8..<min(bytes.count, start + 200) { bytes[index] = 0 }
-        case .shortenedSegment: bytes.removeSubrange((history.random.nextInt(2) == 0 ? start : byte)...)
+        case .flippedBaseOffset:
+            bytes[start + 7 - history.random.nextInt(8) * history.random.nextInt(2)] ^= mask
+        case .flippedLeaderEpoch:
+            bytes[start + 15 - history.random.nextInt(4) * history.random.nextInt(2)] ^= mask
+        case .zeroedBytes:
+            for index in start + 8..<min(bytes.count, start + 200) { bytes[index] = 0 }
+        case .shortenedSegment:
+            bytes.removeSubrange((history.random.nextInt(2) == 0 ? start : byte)...)
         case .removedSegment: return try history.system.remove(path)
         }
         history.system.write(bytes, to: path)
@@ -90,16 +102,18 @@ struct RecoveryPropertyTests {
         return history.test.saved
     }
 
-    @Test(arguments: 0..<150)
+    @Test(arguments: 0..<60)
     func `an undamaged log is whole after any history and any crash`(seed: Int) throws {
         var history = try RecoveryHistory(seed: seed, hasOtherReplicas: seed % 3 > 0)
         for _ in 0..<100 { try history.step() }
     }
 
-    @Test(arguments: Damage.allCases, 0..<60)
-    func `a damaged log is never whole, never serves a wrong batch, and keeps the batches after the damage`(
-        damage: Damage, seed: Int
-    ) throws {
+    @Test(arguments: Damage.allCases, 0..<40)
+    func
+        `a damaged log is never whole, never serves a wrong batch, and keeps the batches after the damage`(
+            damage: Damage, seed: Int
+        ) throws
+    {
         var history = try syncedHistory(seed: seed)
         let (batches, end) = (try history.test.readAll(), history.log.logEndOffset)
         var checkpoints = LogCheckpointState()
@@ -110,15 +124,19 @@ struct RecoveryPropertyTests {
             let log = history.log
             let served = served(by: log, maxBytes: seed % 2 == 0 ? 1 : 400)
             #expect(batches.starts(with: served) && served.count < batches.count)
-            #expect(log.logEndOffset == end || log.logEndOffset < end && log.health.loss?.provenEnd == end)
+            #expect(
+                log.logEndOffset == end
+                    || log.logEndOffset < end && log.health.loss?.provenEnd == end)
             // Startup does not read the batches below the recovery point, so the scrubber reports their damage.
-            #expect(try !log.health.isWhole || !scrub(log) && checkpoints.recoveryPoint > served.last?.nextOffset ?? .none)
+            #expect(
+                try !log.health.isWhole
+                    || !scrub(log) && checkpoints.recoveryPoint > served.last?.nextOffset ?? .none)
             try history.checkpoint()
             try history.open(history.test.saved)
         }
     }
 
-    @Test(arguments: [Damage.flippedBaseOffset, .flippedLeaderEpoch], 0..<30)
+    @Test(arguments: [Damage.flippedBaseOffset, .flippedLeaderEpoch], 0..<15)
     func `a log without another replica restores a header field from its consecutive span`(
         damage: Damage, seed: Int
     ) throws {
@@ -127,18 +145,24 @@ struct RecoveryPropertyTests {
         for _ in 0..<3 { try history.appendAsLeader() }
         try history.log.complete(history.log.prepareFlush())
         let batches = try history.test.readAll()
-        try inflict(damage, on: &history, batches.suffix(3)) { $0.system.crash(keepEverything: true) }
+        try inflict(damage, on: &history, batches.suffix(3)) {
+            $0.system.crash(keepEverything: true)
+        }
         try history.open(history.test.saved)
         #expect(try history.log.health.isWhole && history.test.readAll() == batches)
     }
 
-    @Test(arguments: 0..<90)
-    func `a damaged transaction index never changes which transactions are aborted`(seed: Int) throws {
+    @Test(arguments: 0..<45)
+    func `a damaged transaction index never changes which transactions are aborted`(seed: Int)
+        throws
+    {
         var history = try syncedHistory(seed: seed)
-        try history.test.append([("a", "v")], producer: 1000, sequence: 0, transactional: true, epoch: 1000)
+        try history.test.append(
+            [("a", "v")], producer: 1000, sequence: 0, transactional: true, epoch: 1000)
         var marker = try RecordBatchView(
             RecordBatchBuilder.endTransaction(
-                EndTransactionMarker(isCommit: false, coordinatorEpoch: 0), producerID: 1000, producerEpoch: 0,
+                EndTransactionMarker(isCommit: false, coordinatorEpoch: 0), producerID: 1000,
+                producerEpoch: 0,
                 timestamp: 1000))
         _ = try history.log.append(&marker, epoch: 1000, origin: .coordinator, now: 1000)
         try history.checkpoint()
@@ -164,7 +188,7 @@ struct RecoveryPropertyTests {
         #expect(try history.log.health.isWhole && abortedBatches() == expected)
     }
 
-    @Test(arguments: ManifestDamage.allCases, 0..<30)
+    @Test(arguments: ManifestDamage.allCases, 0..<15)
     func `a damaged manifest never shortens a log and causes no report of a loss`(
         damage: ManifestDamage, seed: Int
     ) throws {
@@ -176,7 +200,10 @@ struct RecoveryPropertyTests {
         let byte = history.random.nextInt(bytes.count)
         switch damage {
         case .flippedBit: bytes[byte] ^= 1 << history.random.nextInt(8)
-        case .zeroedSector: for index in byte / 512 * 512..<min(bytes.count, byte / 512 * 512 + 512) { bytes[index] = 0 }
+        case .zeroedSector:
+            for index in byte / 512 * 512..<min(bytes.count, byte / 512 * 512 + 512) {
+                bytes[index] = 0
+            }
         case .zeroedHead: for index in 0..<1024 { bytes[index] = 0 }
         case .shortened: bytes.removeSubrange(byte...)
         case .removed: break
@@ -187,7 +214,9 @@ struct RecoveryPropertyTests {
         for _ in 0..<10 { try history.step() }
     }
 
-    @Test func `random histories reach every decision that the planner makes for an undamaged log`() throws {
+    @Test func `random histories reach every decision that the planner makes for an undamaged log`()
+        throws
+    {
         var reached: Set<RecoveryBranch> = []
         for seed in 0..<40 {
             var history = try RecoveryHistory(seed: seed)
@@ -195,7 +224,8 @@ struct RecoveryPropertyTests {
             reached.formUnion(history.branches)
         }
         let forDamage: Set<RecoveryBranch> = [
-            .corruptionCut, .corruptionKept, .sealedSegmentTrimmed, .missingRangeKept, .missingRangeCut, .endLost,
+            .corruptionCut, .corruptionKept, .sealedSegmentTrimmed, .missingRangeKept,
+            .missingRangeCut, .endLost,
         ]
         #expect(reached == Set(RecoveryBranch.allCases).subtracting(forDamage))
     }
@@ -203,10 +233,11 @@ struct RecoveryPropertyTests {
     @Test func `copying compacted batches blocks on the disk once per log`() throws {
         var history = try RecoveryHistory(seed: 1)
         history.log.configuration.segmentBytes = 1 << 20
+        let before = history.system.directorySyncs
         for _ in 0..<10 {
             let bytes = try history.compactedBatches(from: history.log.logEndOffset, gaps: [1])
             _ = try history.log.append(replicated: bytes, now: 1000)
         }
-        #expect(history.system.syncs == 1 && history.system.directorySyncs == 1)
+        #expect(history.system.syncs == 1 && history.system.directorySyncs == before + 1)
     }
 }

@@ -117,7 +117,9 @@ struct TestLog {
 
     /// The names of the segment files that wait for their removal.
     var deletedFiles: [String] {
-        system.names(Self.directory).filter { $0.hasSuffix(".deleted") && $0 != PartitionLog.manifestName }
+        system.names(Self.directory).filter {
+            $0.hasSuffix(".deleted") && $0 != PartitionLog.manifestName
+        }
     }
 
     /// Reads all batch headers from the start of the log, in small fetches.

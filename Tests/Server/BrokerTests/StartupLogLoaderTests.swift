@@ -108,7 +108,8 @@ struct LogLoadingTests {
         let log = try #require(shard.replicaManager.partitions[PartitionKey(id, 0)]?.log)
         #expect(log.logEndOffset == 31)
         #expect(log.health.damagedRanges.map(\.offsets) == (isMarked ? [] : [11..<20]))
-        #expect(disk.names(path).filter { $0.hasPrefix(".martlet_") } == [PartitionLog.manifestName])
+        #expect(
+            disk.names(path).filter { $0.hasPrefix(".martlet_") } == [PartitionLog.manifestName])
     }
 
     /// Regression test for simulation seed 5655. After a power failure, only the second of the future replica's two

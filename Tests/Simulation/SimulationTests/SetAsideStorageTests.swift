@@ -300,7 +300,7 @@ struct SetAsideStorageTests {
     {
         let test = try SetAsideLog { _ in SharedBytes([UInt8](repeating: 7, count: 2000)) }
         test.removeManifest()
- try test.overwrite([UInt8](repeating: 0, count: 1024), at: 500, ofBatch: 5)
+        try test.overwrite([UInt8](repeating: 0, count: 1024), at: 500, ofBatch: 5)
         try test.restart()
         #expect(try test.offsets() == all.filter { $0 < 10 })
         #expect(try test.setAsideOffsets() == all.filter { $0 >= 12 })
@@ -311,7 +311,7 @@ struct SetAsideStorageTests {
     @Test func `recovery creates no entry for an incomplete last batch`() throws {
         let test = try SetAsideLog()
         test.removeManifest()
- test.disk.resize(test.places[11].path, to: test.places[11].bytes.upperBound - 5)
+        test.disk.resize(test.places[11].path, to: test.places[11].bytes.upperBound - 5)
         try test.restart()
         #expect(test.log.logEndOffset == Offset(22))
         #expect(try test.store.entries().isEmpty)

@@ -93,7 +93,7 @@ extension LogLoader {
         throws(LogError)
     {
         let end = log.logEndOffset
-        if log.isTiered || log.configuration.adoptsRemoteSegments,
+        if log.isTiered || evidence.manifest == nil && log.configuration.adoptsRemoteSegments,
             evidence.startOffset < log.logStartOffset
         {
             log.remoteStartOffset = evidence.startOffset
@@ -135,7 +135,7 @@ extension LogLoader {
             tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero)
         try log.rebuildTransactionIndexes(now: now) { segment in
             findings[segment.baseOffset]?.scannedFrom ?? replayStart < replayStart
-                
+
         }
         try log.loadProducers(upTo: replayStart, now: now)
         try log.checkStartSnapshot(now: now)

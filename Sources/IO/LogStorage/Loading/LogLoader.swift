@@ -81,7 +81,7 @@ struct LogLoader {
             manifest == nil && head.isRecoveryPointStale ? .zero : history.recoveryPoint
         evidence.highWatermark = head.isRecoveryPointStale ? .zero : salvage?.highWatermark ?? .zero
         // A truncation may have lowered the start offset since the checkpoint.
-        let isCheckpointValid = manifest == nil || !head.isRecoveryPointStale
+        let isCheckpointValid = head.generation == 0
         evidence.startOffset = max(
             head.startOffset, isCheckpointValid ? history.logStartOffset : .zero)
         evidence.markedSegments = legacy.syncedSegments
@@ -203,8 +203,12 @@ struct LogLoader {
         let later = examined.count {
             $0.segment.baseOffset > end.segment && $0.task.fileSize ?? 0 > 0
         }
-        guard let last = examined.last(where: { $0.segment.baseOffset == end.segment }),
-            later > 0 || last.task.fileSize ?? 0 > end.position
+        let last = examined.last { $0.segment.baseOffset == end.segment }
+        let isLastBatch =
+            later == 0 && last?.scan.damage.first?.end ?? last?.scan.end == last?.scan.end
+        // Nothing proves that a corrupt last batch was ever synced.
+        if isLastBatch, loss.provenEnd <= end.offset { return }
+        guard let last, later > 0 || last.task.fileSize ?? 0 > end.position
         else { throw .missingRecords(end.offset..<max(loss.provenEnd, end.offset.next)) }
         throw .midLogCorruption(
             MidLogCorruption(

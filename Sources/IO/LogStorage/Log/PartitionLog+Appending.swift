@@ -115,6 +115,7 @@ extension PartitionLog {
         let start = logStartOffset
         try truncateFully(andStartAt: first.baseOffset, now: active.createdAt)
         logStartOffset = start
+        try persistLogStart(after: first.baseOffset)
     }
 
     // MARK: Writing

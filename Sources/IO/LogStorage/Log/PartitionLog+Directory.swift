@@ -23,7 +23,8 @@ extension PartitionLog {
             flushState.isTopicIDUnsynced = true
             flushState.directoryChanges += 1
         }
-        try local.storeManifest(by: .nextFlush)
+        // Recovery treats a hole in a metadata log without a manifest as damage.
+        try local.storeManifest(by: partition == .metadata ? .now : .nextFlush)
         state = .present(hasMetadata: true)
     }
 

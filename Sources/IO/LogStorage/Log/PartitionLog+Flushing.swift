@@ -29,6 +29,8 @@ extension PartitionLog {
         }
         if let failure = flushState.manifestFailure { throw failure }
         local.manifest.checkPresence()
+        // The snapshots of the metadata log determine its start offset.
+        if partition != .metadata { local.manifest.edit { $0.startOffset = earliestOffset } }
         try local.prepareManifest()
         guard hasUnsaved else {
             // The log has been idle since the last checkpoint, so it does not need its file descriptors.
@@ -176,11 +178,10 @@ extension PartitionLog {
     {
         let manifest = local.manifest.prepareSync(isCheckpoint: isCheckpoint)
         var paths = paths + (manifest.isNeeded ? [.file(local.manifest.path)] : [])
-if flushState.isTopicIDUnsynced {
+        if flushState.isTopicIDUnsynced {
             paths.append(.file(PathName.join(directory, PartitionMetadataFile.name)))
         }
-        if flushState.directorySynced < flushState.directoryChanges || manifest.includesDirectory
-        {
+        if flushState.directorySynced < flushState.directoryChanges || manifest.includesDirectory {
             paths.append(.directory(directory))
         }
         if flushState.parentSynced < flushState.parentChanges {

@@ -93,7 +93,7 @@ extension PartitionLog {
     ///
     /// - Parameter previous: The log start offset before its last change.
     public func persistLogStart(after previous: Offset) throws(LogError) {
-        guard earliestOffset > local.manifest.head.startOffset else { return }
+        guard earliestOffset > min(previous, local.manifest.head.startOffset) else { return }
         local.manifest.edit { $0.startOffset = earliestOffset }
         guard isOnDisk, let write = try local.storeManifestIfPossible(by: .nextFlush) else {
             return

@@ -27,9 +27,9 @@ final class ManifestFile: Sendable {
         /// The number of the last write that the request makes durable.
         var write: UInt64 = 0
         /// True if the file must be synced.
- var isNeeded = false
- /// True if the file is new, so that its directory must be synced too.
- var includesDirectory = false
+        var isNeeded = false
+        /// True if the file is new, so that its directory must be synced too.
+        var includesDirectory = false
     }
 
     private struct State {
@@ -216,8 +216,10 @@ final class ManifestFile: Sendable {
             else {
                 return SyncRequest()
             }
-            return SyncRequest(write: state.written, isNeeded: true, includesDirectory: state.synced < state.created)
-}
+            return SyncRequest(
+                write: state.written, isNeeded: true,
+                includesDirectory: state.synced < state.created)
+        }
     }
 
     /// Syncs the file on the calling thread.
@@ -225,7 +227,7 @@ final class ManifestFile: Sendable {
         let request = prepareSync(isCheckpoint: true)
         try syncing { () throws(FileError) in
             if request.isNeeded { try fileSystem.sync(.file(path)) }
- if request.includesDirectory { try fileSystem.syncDirectory(directory) }
+            if request.includesDirectory { try fileSystem.syncDirectory(directory) }
         }
         state.withLock { $0.didSync(request.write) }
     }

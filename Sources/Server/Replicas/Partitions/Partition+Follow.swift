@@ -97,7 +97,7 @@ extension Partition {
     func logRestarted(at offset: Offset) {
         truncationClassifier.truncated(to: offset)
         corruptRanges = []
-        idleHighWatermark = offset
+        if role == .idle { roleState = .idle(highWatermark: offset) }
         lowerCheckpointsToLogEnd()
         follower?.restarted(at: offset, acknowledgedEnd: acknowledgeableEnd)
         future?.sourceChanged()

@@ -13,14 +13,6 @@ internal import Telemetry
 /// The `LeaderReplica` and `FollowerReplica` state machines make the replication decisions. This class performs the
 /// appends, reads and truncations, and completes waiting requests. The shard's `GroupCommit` batches the syncs.
 package final class Partition {
-    /// The replica's role in the current leader epoch.
-    package enum RoleKind: Equatable {
-        case leader
-        case follower(of: BrokerID)
-        /// The partition has no leader, the log is offline, or the elected leader still checks its remote segments.
-        case idle
-    }
-
     package let key: PartitionKey
     package let name: TopicPartition
     package private(set) var log: PartitionLog
@@ -40,14 +32,10 @@ package final class Partition {
     /// The partition's leader, epochs, replicas and ISR, as last applied to this replica.
     package private(set) var assigned: ReplicaAssignmentState
 
-    /// The leader state machine, or nil if this replica is not the leader.
-    package var leader: LeaderReplica?
-    /// The follower state machine, or nil if this replica is not a follower.
-    package var follower: FollowerReplica?
+    /// The replica's role, with the state that exists only in that role.
+    var roleState: RoleState
     /// The `TailBatchCache` handle of the last batch appended as leader, if that batch was small enough to cache.
     var tailBatchHandle: TailBatchCache.Handle?
-    /// The high watermark while the replica is neither leader nor follower.
-    var idleHighWatermark: Offset
     /// The highest high watermark that the checkpoint file may contain, including the writes in flight. It does not
     /// cover an entry that is already marked as stale.
     var maxCheckpointedHighWatermark: Offset
@@ -91,8 +79,9 @@ package final class Partition {
         self.replicaManager = replicaManager
         context = replicaManager.context
         maxCheckpointedHighWatermark = highWatermark
-        idleHighWatermark = min(max(highWatermark, log.logStartOffset), log.logEndOffset)
-        log.highWatermarkAdvanced(to: idleHighWatermark)
+        let known = min(max(highWatermark, log.logStartOffset), log.logEndOffset)
+        roleState = .idle(highWatermark: known)
+        log.highWatermarkAdvanced(to: known)
     }
 
     /// Replaces the log with another one that contains the same records.
@@ -104,16 +93,6 @@ package final class Partition {
     /// True while appends are temporarily blocked: after a truncation until the checkpoint is written, or during a log
     /// swap.
     package var areAppendsBlocked: Bool { isSwappingLog || log.isRecoveryPointLowered }
-
-    package var role: RoleKind {
-        if leader != nil { return .leader }
-        if let follower { return .follower(of: follower.leader) }
-        return .idle
-    }
-
-    package var highWatermark: Offset {
-        leader?.highWatermark ?? follower?.highWatermark ?? idleHighWatermark
-    }
 
     /// Returns the offset up to which `reader` may read, exclusive.
     package func readableEnd(for reader: FetchClient) -> Offset {
@@ -222,10 +201,11 @@ package final class Partition {
         }
         // A re-elected leader does not truncate, so its waiting produce requests can commit in the new epoch.
         if leader == nil { stepDown() }
-        leader = LeaderReplica(
-            id: context.nodeID, state: state, logEnd: log.logEndOffset,
-            durableEnd: acknowledgeableEnd,
-            highWatermark: known, minInSync: settings.minInSync, now: context.loop.now)
+        roleState = .leader(
+            LeaderReplica(
+                id: context.nodeID, state: state, logEnd: log.logEndOffset,
+                durableEnd: acknowledgeableEnd,
+                highWatermark: known, minInSync: settings.minInSync, now: context.loop.now))
         replicaManager.partitionListener?.leadershipBegan(self, state.leaderEpoch)
         fetchWatches.fireAll()
         syncIfNeeded()
@@ -242,9 +222,10 @@ package final class Partition {
         }
         let known = highWatermark
         stepDown()
-        follower = FollowerReplica(
-            state: state, logEnd: log.logEndOffset, acknowledgedEnd: acknowledgeableEnd,
-            highWatermark: known)
+        roleState = .follower(
+            FollowerReplica(
+                state: state, logEnd: log.logEndOffset, acknowledgedEnd: acknowledgeableEnd,
+                highWatermark: known))
         syncIfNeeded()
         replicaManager.followerListener?.followingBegan(self)
         refetchFromGap()
@@ -253,17 +234,16 @@ package final class Partition {
     /// Ends the replica's role as leader or follower. Waiting produce requests fail with NOT_LEADER_OR_FOLLOWER, and
     /// waiting fetches are woken.
     private func stepDown() {
-        idleHighWatermark = highWatermark
-        if leader != nil {
-            leader = nil
+        let (wasLeader, wasFollower) = (leader != nil, follower != nil)
+        roleState = .idle(highWatermark: highWatermark)
+        if wasLeader {
             uncommittedAckEnd = .zero
             leadershipTransfer?.end()
             replicaManager.partitionListener?.leadershipEnded(self)
             failWaiters(.notLeaderOrFollower)
             fetchWatches.fireAll()
         }
-        if follower != nil {
-            follower = nil
+        if wasFollower {
             replicaManager.followerListener?.followingEnded(self)
             fetchWatches.fireAll()
         }

@@ -45,6 +45,10 @@ public struct RecoveryPlanner: Sendable {
         evidence.wasCleanShutdown && head.map { $0.syncedPoint.offset <= recoveryPoint } != false
     }
 
+    /// True if a hole that valid batches follow counts as damage, even if a power failure can explain it. Without a
+    /// manifest, nothing shows which part of the metadata log was synced.
+    private var distrustsHoles: Bool { head == nil && evidence.policy == .endAtAnyDamage }
+
     private func examineSegments() -> [SegmentExamination] {
         var files: [(base: Offset, size: Int?)] = evidence.files.map { ($0.baseOffset, $0.size) }
         // An empty last segment needs no file.
@@ -67,7 +71,7 @@ public struct RecoveryPlanner: Sendable {
                 isTrusted: matches && isCheckpointed,
                 scanStart: isAdopted ? recoveryPoint : min(recoveryPoint, claimed.end.offset),
                 gapEnd: gapEnd(inSegmentAt: base),
-                durableEnd: max(provenEnd, evidence.highWatermark))
+                durableEnd: distrustsHoles ? Offset(.max) : max(provenEnd, evidence.highWatermark))
         }
     }
 
@@ -158,7 +162,7 @@ public struct RecoveryPlanner: Sendable {
             // Nothing that was durable follows a hole that a power failure has left.
             guard next <= provenEnd else {
                 cut(at: scan.end, isCorrupt ? .corruptionCut : .holeCut, &plan)
-                return isCorrupt
+                return isCorrupt || distrustsHoles
             }
             guard evidence.policy != .endAtAnyDamage, examinations[index + 1].fileSize != nil else {
                 cut(at: scan.end, .missingRangeCut, &plan)
