@@ -1,14 +1,14 @@
 """Tests what the tools, the broker's log and the console report while records are missing or corrupt."""
 
 import os
-import re
 
+from support.cluster import run
 from support.console.browser import BrowserTestCase
 from support.console.console_client import ConsoleClient
 from support.json_output import document
 from support.storage.corruption import flip
 from support.storage.missing_segments import SIZE, MissingSegmentsCase, segments
-from support.storage.set_aside import NO_CHECKPOINTS, batches, data, restart, wait, write
+from support.storage.set_aside import NO_CHECKPOINTS, batches, restart, wait, write
 
 
 class RecordLossCase(MissingSegmentsCase):
@@ -36,7 +36,7 @@ class Tools(RecordLossCase):
 
         return wait(f"the state {state} of {name}", attempt)
 
-    def test_the_tools_report_missing_records_until_the_correct_file_accepts_the_loss(self):
+    def test_the_tools_report_missing_records_until_the_command_accepts_the_loss(self):
         node = self.lose_records("orders")
         for kind, name in ("topic", "orders"), ("partition", "orders-0"):
             self.assertIn("lacks records", self.wait_for_explanation(kind, name, "unavailable", 3)["summary"])
@@ -51,17 +51,16 @@ class Tools(RecordLossCase):
         done = self.admin("verify", "--topic", "orders", check=False)
         self.assertIn("Verification failed for 1 of 1 partitions.", done.stdout)
 
-        directory = os.path.join(data(node), "orders-0")
-        wrong = os.path.join(directory, ".martlet_accept_loss.10.19")
-        open(wrong, "w").close()
-        wait("the warning", lambda: re.search(r"acceptLossFileIgnored .*\.10\.19 .*\.10\.20", node.tail(100_000)))
-        [name] = set(re.findall(r"orders-0 offsets 10 to 19 \(accept-loss file (\S+)\)", self.status()))
-        open(os.path.join(directory, name), "w").close()
+        self.assertIn("martlet storage accept-loss -c FILE --partition orders-0", node.tail(100_000))
+        command = ("storage", "accept-loss", "-c", node.config, "--partition", "orders-0")
+        self.assertIn("in use by a running node", run(*command, "--yes", check=False).stderr)
+        node.terminate()
+        self.assertIn("add --yes", run(*command, check=False).stderr)
+        restart(node)
+        self.assertIn("Accepted the loss of offsets 10 to 19 of orders-0.", self.accept_loss(node))
         self.wait_for_explanation("topic", "orders", "healthy", 0)
         self.assertIn("Processed a total of 15 messages", self.admin(*consume, "--max-messages", "15").stderr)
-        log = node.tail(100_000)
-        events = ("acceptLossFileIgnored", "lostRecordsSkipped", "segmentCorrupt", "segmentRepaired")
-        self.assertEqual([log.count(event) for event in events], [1, 1, 0, 0])
+        self.assertNotRegex(node.tail(100_000), "segmentCorrupt|segmentRepaired")
 
     def test_the_tools_report_a_corrupt_batch_until_it_is_deleted_with_its_records_or_its_topic(self):
         [node] = self.begin(1, log_scrub_interval_ms=200, log_flush_offset_checkpoint_interval_ms=200)
@@ -103,4 +102,4 @@ class Console(BrowserTestCase, RecordLossCase):
         self.browser.go("topics", "orders")
         self.browser.shows("Records missing", ".page-title")
         self.browser.row("partitions", {"Partition": "Partition 0", "Status": "Records missing"})
-        self.browser.shows(".martlet_accept_loss.10.20")
+        self.browser.shows("storage accept-loss")

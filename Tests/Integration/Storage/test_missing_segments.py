@@ -246,7 +246,7 @@ class OneReplica(MissingSegmentsCase):
         for path in segments(node)[2:]:
             remove_with_indexes(path)
         restart(node)
-        wait("the report", lambda: "orders-0 offsets 20 to 29" in self.status())
+        wait("the report", lambda: "orders-0 offsets 20 to 34" in self.status())
 
     def test_a_sole_voter_does_not_start_without_its_newest_metadata_segment_until_the_loss_is_accepted(self):
         [node] = self.begin(1, internal_metadata_log_segment_bytes=2048)
@@ -292,6 +292,6 @@ class OneReplica(MissingSegmentsCase):
         self.addCleanup(consumer.close)
         with self.assertRaises(KafkaException):
             consumer.committed([TopicPartition("orders", 0)], timeout=3)
-        self.accept_loss(node)
+        self.accept_loss(node, "__consumer_offsets-0")
         self.wait_until_healthy()
         self.assertEqual(consumer.committed([TopicPartition("orders", 0)], timeout=90)[0].offset, 2)

@@ -179,7 +179,7 @@ class Recovery(SetAsideCase):
                 self.assertEqual((entry["impact"], entry["startOffset"], entry["endOffset"]), ("committed", 10, 11))
             node.kill()
 
-    def test_a_replica_that_skipped_a_batch_fetches_it_again_from_the_new_leader(self):
+    def test_a_replica_fetches_a_corrupt_batch_from_the_new_leader_before_it_rejoins_the_isr(self):
         _, damaged, intact = self.begin(3, controllers=1, **NO_CHECKPOINTS)
         self.create("orders", "2:3")
         write(self.bootstrap, "orders", range(30), 1000)
@@ -191,7 +191,8 @@ class Recovery(SetAsideCase):
         self.wait_for_isr("orders", 2)
         intact.terminate()
         self.assertEqual(read(self.bootstrap, "orders"), list(range(30)))
-        self.assertIn("corruptBatchSkipped", damaged.tail(1000))
+        self.assertRegex(damaged.tail(1000), "(?s)corruptBatchKept.*segmentRepaired")
+        self.assertNotRegex(damaged.tail(1000), "corruptBatchSkipped|batchHeaderRepaired")
 
     def test_corrupt_fields_outside_the_checksum_in_the_last_batches_cost_no_record(self):
         _, damaged, intact = self.begin(3, controllers=1, **NO_CHECKPOINTS)

@@ -7,7 +7,7 @@ extension PartitionLog {
     /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`. The whole segment
     /// must be below `bound`, the checkpointed recovery point and the durable offset; otherwise the result is nil. The
     /// active segment therefore qualifies only if it has had no recent appends. Missing records need only be below
-    /// `bound`, and a sealed segment with known damage need not be checkpointed.
+    /// `bound`, and a sealed segment with known damage always qualifies.
     public func scan(from offset: Offset, below bound: Offset) -> SegmentIntegrityScan? {
         let limit = min(bound, minCheckpointedRecoveryPoint, durableOffset)
         let segment = segments.first {
@@ -16,8 +16,9 @@ extension PartitionLog {
         }
         guard let segment else { return nil }
         let isRepairable = !segment.damage.isEmpty && segment !== active
-        let end = segment.isMissing ? bound : isRepairable ? min(bound, durableOffset) : limit
-        guard segment.nextOffset <= end else { return nil }
+        guard isRepairable || segment.nextOffset <= (segment.isMissing ? bound : limit) else {
+            return nil
+        }
         return SegmentIntegrityScan(segment, isSealed: segment !== active, epochs: epochs)
     }
 

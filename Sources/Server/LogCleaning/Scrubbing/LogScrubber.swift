@@ -120,8 +120,8 @@ final class LogScrubber {
             // A leader scans up to the log end, because its high watermark may be waiting for followers that the
             // corruption blocks.
             let bound = partition.leader == nil ? partition.highWatermark : log.logEndOffset
+            if log.scan(at: offset, below: bound) == nil { closeSegment(of: partition, at: offset) }
             guard let scan = log.scan(at: offset, below: bound) else {
-                closeSegment(of: partition, at: offset)
                 scheduleRecheck()
                 continue
             }

@@ -49,10 +49,14 @@ extension Partition {
 
     /// True while a replica outside the ISR is being repaired. It must not rejoin the ISR until the repair ends.
     var isBeingRepaired: Bool {
-        guard !corruptRanges.isEmpty,
-            corruptRanges.contains(where: { !$0.isUnrepaired && !$0.isSuspected })
-        else { return false }
-        return !assigned.inSyncReplicas.contains(context.nodeID)
+        guard !assigned.inSyncReplicas.contains(context.nodeID) else { return false }
+        return corruptRanges.contains { !$0.isUnrepaired && !$0.isSuspected }
+            || log.health.damagedRanges.contains { damaged in
+                damaged.cause == .corrupt
+                    && corruptRanges.contains {
+                        $0.isSuspected && damaged.offsets.contains($0.from)
+                    }
+            }
     }
 
     package func removeCorruptRange(at offset: Offset) {

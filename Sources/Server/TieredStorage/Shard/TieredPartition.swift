@@ -220,7 +220,7 @@ final class TieredPartition {
         else { return }
         guard tiering == loadedSettings else { return reloadMetadata(for: tiering) }
         do throws(LogError) {
-            // Write the tiered marker file before any segment is deleted. With the marker, the log also persists its
+            // Mark the log as tiered before any segment is deleted. With that mark, the log also persists its
             // start offset when total retention deletes local segments.
             if partition.log.isOnDisk { try partition.log.markTiered() }
             let removal = try partition.log.deleteUploadedSegments(

@@ -278,14 +278,13 @@ public final class TargetedFaultScenario {
     }
 
     /// Deletes a closed segment of a stopped follower, between two other segments. The follower must detect the gap at
-    /// startup, and copy the missing records from another replica (decision 0220).
+    /// startup, and copy the missing records from another replica (decision 0300).
     private func loseSegmentOfStoppedReplica() {
         let (victim, checker) = (inSync[cluster.randomInt(0...1)], cluster.checker)
         advance(milliseconds: 5_000...6_000)
         let paths = Set(checker.repairableBatches(topicPartition, on: victim.id).map(\.path))
             .sorted()
-        // The broker detects a missing segment only within the offset range of its segment marker file. The broker
-        // extends that range after a flush, so the sequence removes a segment that has later closed segments.
+        // The sequence removes a segment that has later closed segments.
         guard paths.count >= 4 else {
             return checker.report(
                 .clusterRecovers, "the follower has fewer than four closed segments")

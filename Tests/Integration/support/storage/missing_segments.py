@@ -2,12 +2,11 @@
 
 import glob
 import os
-import re
-import subprocess
 
 from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
 
-from support.storage.set_aside import SetAsideCase, data, value, wait, write
+from support.cluster import run
+from support.storage.set_aside import SetAsideCase, data, restart, value, wait, write
 
 SIZE = 100_000
 
@@ -75,7 +74,9 @@ class MissingSegmentsCase(SetAsideCase):
         node.terminate()
         remove_with_indexes(segments(node, "__cluster_metadata")[-1])
 
-    def accept_loss(self, node):
-        """Runs the command that the broker has logged."""
-        command = re.findall(r"accept the loss with: (touch [^\s\"]+)", node.tail(100_000))[-1]
-        subprocess.run(command.split(), check=True)
+    def accept_loss(self, node, partition="orders-0"):
+        """Stops the node, accepts the loss of the partition's records, starts the node and returns the output."""
+        node.terminate()
+        done = run("storage", "accept-loss", "-c", node.config, "--partition", partition, "--yes")
+        restart(node)
+        return done.stdout

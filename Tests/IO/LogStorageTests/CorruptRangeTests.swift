@@ -1,0 +1,128 @@
+import Bytes
+import Model
+import Ports
+import ProducerState
+import Records
+import TestSupport
+import Testing
+
+@testable import LogStorage
+
+@Suite("Corrupt ranges that recovery keeps")
+struct CorruptRangeTests {
+    /// Builds a synced log in which producer 1 aborts offset 1 at offset 3, and commits offset 4 at offset 5.
+    private func written(hasOtherReplicas: Bool = true) throws -> TestLog {
+        var test = try TestLog()
+        try test.log.setHasOtherReplicas(hasOtherReplicas)
+        for offset in 0..<7 {
+            switch offset {
+            case 1, 4: try test.send(1, Int32(offset / 4))
+            case 3, 5: try test.endTransaction(1, commit: offset == 5)
+            default: try test.append([offset])
+            }
+        }
+        try test.log.complete(test.log.prepareFlush())
+        return test
+    }
+
+    /// Destroys the header of the abort marker.
+    private func destroyMarker(_ test: TestLog) throws {
+        let (path, start) = (test.log.active.path(.log), try test.log.active.position(of: 3))
+        var bytes = try #require(test.system.contents(path))
+        bytes.replaceSubrange(start..<start + 40, with: repeatElement(0x5a, count: 40))
+        test.system.write(bytes, to: path)
+    }
+
+    private func restart(_ test: inout TestLog, acceptsLoss: Bool = false) throws {
+        var salvage = SalvagePolicy(
+            store: SetAsideStore(in: "/data", on: test.system), repairsSegments: true)
+        salvage.acceptsLoss = acceptsLoss
+        test.system.crash(keepEverything: true)
+        test.log = try PartitionLog.open(
+            TestLog.partition, topicID: TestLog.topicID, in: TestLog.directory, history: test.saved,
+            salvage: salvage, on: test.system, now: 1000)
+    }
+
+    private func aborted(_ test: TestLog) throws -> [ClosedRange<Offset>] {
+        try test.log.abortedTransactions(from: 0, to: 7).map { $0.firstOffset...$0.lastOffset }
+    }
+
+    @Test(arguments: [true, false])
+    func `a corrupt abort marker hides its transaction after every restart, and changes no segment`(
+        hasOtherReplicas: Bool
+    ) throws {
+        var test = try written(hasOtherReplicas: hasOtherReplicas)
+        try destroyMarker(test)
+        let bytes = test.system.contents(test.log.active.path(.log))
+        for _ in 0..<3 {
+            try restart(&test)
+            let expected = DamagedRange(.corrupt, offsets: 3..<4, firstUndecidedOffset: 1)
+            #expect(test.log.health == ReplicaHealth(damagedRanges: [expected]))
+            #expect(throws: LogError.self) { try test.log.abortedTransactions(from: 0, to: 2) }
+            #expect(try test.readAll(from: 4).map(\.baseOffset) == [4, 5, 6])
+            #expect(test.system.contents(test.log.active.path(.log)) == bytes)
+            try test.checkpoint()
+        }
+    }
+
+    @Test func `a repair needs only the corrupt batch, and restores the transactions`() throws {
+        var (test, other) = (try written(), try written())
+        try destroyMarker(test)
+        try restart(&test)
+        try other.log.truncate(to: 4, now: 1000)
+        try test.log.roll(now: 1000)
+        let scan = try #require(test.log.scan(at: 3, below: .zero))
+        let job = try #require(try test.log.beginRepair(scan, now: 1000))
+        repair: while true {
+            switch try job.step() {
+            case .inProgress: continue
+            case .needsBatches(let offset, _):
+                try job.supply(
+                    other.log.read(from: offset, upTo: 4, maxBytes: 1000, minOneBatch: true).load())
+            case .ready(let group, _):
+                try test.log.replaceSegments(group, of: job, now: 1000)?.perform(on: test.system)
+            case .done, .closed: break repair
+            }
+        }
+        for _ in 0..<2 {
+            #expect(
+                try test.log.health.isWhole && aborted(test) == [1...3] && test.readAll().count == 7
+            )
+            try restart(&test)
+        }
+    }
+
+    @Test(arguments: 0..<60)
+    func `accepting the loss of a marker aborts its transaction, even after a crash at any step`(
+        steps: Int
+    ) throws {
+        var test = try written()
+        try destroyMarker(test)
+        test.system.stepsUntilCrash = steps
+        let crashing = test.system
+        var salvage = SalvagePolicy(
+            store: SetAsideStore(in: "/data", on: crashing), repairsSegments: true)
+        salvage.acceptsLoss = true
+        _ = try? PartitionLog.open(
+            TestLog.partition, topicID: nil, in: TestLog.directory, salvage: salvage, on: crashing,
+            now: 0)
+        try restart(&test)
+        if !test.log.health.isWhole { try restart(&test, acceptsLoss: true) }
+        #expect(
+            try test.log.health.isWhole && aborted(test) == [1...3] && test.readAll().count == 7)
+    }
+
+    @Test func `a loss is reported after every restart until the replica has caught up`() throws {
+        var test = try written()
+        let path = test.log.active.path(.log)
+        test.system.write(Array(try #require(test.system.contents(path)).dropLast()), to: path)
+        for _ in 0..<2 {
+            try restart(&test)
+            #expect(test.log.logEndOffset == 6 && test.log.health.loss?.provenEnd == 7)
+            try test.checkpoint()
+        }
+        try test.log.clearLoss()
+        try restart(&test)
+        #expect(test.log.health.isWhole)
+    }
+}
