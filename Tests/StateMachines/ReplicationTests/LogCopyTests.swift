@@ -52,7 +52,7 @@ struct LogCopyTests {
             let isAccepted = it.continueCopy(
                 isLogEmpty: step.isLogEmpty, deleteRetention: .seconds(1), now: at(step.second))
             #expect(isAccepted == step.isAccepted, "at second \(step.second)")
-            it.appended(upTo: it.logEnd + 10, now: at(0))
+            it.appended(upTo: it.logEnd + 10)
             it.endCopyIfComplete(leaderHighWatermark: 0, lastEpoch: step.isComplete ? 3 : 2)
         }
     }
