@@ -128,7 +128,9 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("SimulatedIO", uses: "Ports", "Wire", for: .innerLoop),
         module(
             "InvariantChecking", uses: "Broker", "ClientRuntime", "SimulatedIO", for: .innerLoop),
-        module("Simulation", uses: "InvariantChecking", "RemoteLogClient"),
+        module(
+            "Simulation", uses: "BackupRuntime", "InvariantChecking", "QuorumRecovery",
+            "RemoteLogClient"),
     ],
     "Sources/Streams": [
         module("StreamsCore", uses: "Serialization"),
@@ -190,7 +192,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         module(
             "ClientTools", uses: "LogStorage", "ObjectStore", "RegistryClient", "RemoteLogMetadata",
             "RemoteStorage", "ToolKit"),
-        module("StorageTools", uses: "LogStorage", "RegistryServer", "ToolKit", for: .size),
+        module("QuorumRecovery", uses: "LogStorage", "Metadata", for: .size),
+        module("StorageTools", uses: "QuorumRecovery", "RegistryServer", "ToolKit", for: .size),
         module("BackupTools", uses: "BackupRuntime", "ObjectStore", "StorageTools", for: .size),
         module("NodeTools", uses: "BackupTools", "Balancing", "RemoteStorage", for: .size),
         module(
@@ -201,8 +204,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         executable("martlet", uses: "Broker", "ChildSupervision", "RemoteLogClient", "Tools")
             .linking(symbolFlags()),
         executable(
-            "simulate", uses: "BackupRuntime", "ConnectCore", "MartletStreamsSimulation",
-            "Platform", "RegistryCore"
+            "simulate", uses: "ConnectCore", "MartletStreamsSimulation", "Platform", "RegistryCore"
         )
         .excluding("simulate.md").linking(nonAtomicReferenceCounting()),
     ],

@@ -111,11 +111,12 @@ enum ModuleLayers {
                 "ClientRuntime", "ObjectAccess", "ObjectStore", "RemoteStorage", "TieredStorage",
             ]),
         "simulate": ModuleSet(
-            layers: [.formats, .backup, .simulation],
+            layers: [.formats, .simulation],
             modules: [
                 "HTTP", "ClientModel", "ClientCore", "ClientRuntime", "RegistryCore", "ConnectAPI",
                 "ConnectCore",
             ]),
+        "Simulation": ModuleSet(layers: [.backup], modules: ["QuorumRecovery"]),
         "MartletStreamsSimulation": ModuleSet(layers: [.simulation]),
     ]
 
@@ -231,6 +232,6 @@ enum ModuleLayers {
     /// and the simulator runs on one thread.
     static let uncheckedSendableModules = unsafeModules.union([
         "Ports", "SimulatedIO", "InvariantChecking", "Simulation", "MartletStreamsSimulation",
-        "simulate/Registry", "simulate/Connect", "simulate/Hosts", "simulate/Backup",
+        "simulate/Registry", "simulate/Connect", "simulate/Hosts",
     ])
 }

@@ -24,13 +24,6 @@ let scenarios:
             }
         ),
         (
-            "--backup", "run a backup, and restore all its points instead",
-            { seed in
-                let run = BackupScenario(seed: seed)
-                return (run.violation, run.log)
-            }
-        ),
-        (
             "--connect", "run Connect workers with a source and a sink instead",
             { seed in
                 let run = ConnectPipelineScenario(seed: seed)
@@ -60,10 +53,13 @@ func runScenario(_ index: Int, seed: UInt64, _ options: SimulatorOptions) -> (
     return (violation == nil, (lines + log).joined(separator: "\n"))
 }
 
-func runCluster(_ config: SimulationConfig, _ options: SimulatorOptions) -> (
+func runCluster(
+    _ config: SimulationConfig, _ options: SimulatorOptions, _ coverage: inout SwarmCoverage
+) -> (
     hasPassed: Bool, text: String
 ) {
     let result = SimulationResult.of(config, options)
+    coverage.add(result.coverage)
     return (
         result.hasPassed, result.summary + (result.details.isEmpty ? "" : "\n" + result.details)
     )
@@ -81,18 +77,21 @@ else {
 HostProcess.reserveHeap()
 var failed: [UInt64] = []
 var runCount = 0
+var coverage = SwarmCoverage()
 for config in options.configs {
     writeOutput("seed \(config.seed): ")
     HostProcess.setWatchdog(seconds: secondsMax)
     let result =
         scenarios.firstIndex { arguments.contains($0.flag) }.map {
             runScenario($0, seed: config.seed, options)
-        } ?? runCluster(config, options)
+        } ?? runCluster(config, options, &coverage)
     writeOutput(result.text + "\n")
     runCount += 1
     if !result.hasPassed { failed.append(config.seed) }
     if !failed.isEmpty, options.stopsAtFailure { break }
 }
+if options.showsCoverage { writeOutput(coverage.lines.map { $0 + "\n" }.joined()) }
+if !coverage.isEmpty { writeOutput(coverage.summary + "\n") }
 let names = failed.isEmpty ? "" : ": \(failed.map(String.init).joined(separator: " "))"
 writeOutput("\(failed.count) of \(runCount) seeds failed\(names)\n")
 HostProcess.exit(failed.isEmpty ? 0 : 1)

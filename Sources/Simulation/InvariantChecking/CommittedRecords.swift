@@ -8,6 +8,7 @@ struct RecordFingerprint: Equatable {
     let key: SharedBytes?
     /// The record's value, or nil for a tombstone.
     let value: SharedBytes?
+    var isTransactional = false
 }
 
 /// The committed records of a compacted log. A replica must retain the latest record of each key, and every record that
@@ -36,7 +37,7 @@ struct CommittedRecords {
                     return "a different record at offset \(record.offset.rawValue)"
                 }
                 next += 1
-            } else if !isSuperseded(record) {
+            } else if !mayBeRemoved(record) {
                 return
                     "no record at \(record.offset.rawValue), although it is the latest for its key"
             }
@@ -47,8 +48,11 @@ struct CommittedRecords {
         return nil
     }
 
-    private func isSuperseded(_ record: RecordFingerprint) -> Bool {
-        record.key.flatMap { newest[$0] }.map { $0 > record.offset } ?? false
+    /// Returns true if compaction may remove the record. The checks of `read_committed` consumers cover tombstones and
+    /// transactions, whose removal depends on the time and on the transaction's outcome.
+    private func mayBeRemoved(_ record: RecordFingerprint) -> Bool {
+        record.value == nil || record.isTransactional
+            || record.key.flatMap { newest[$0] }.map { $0 > record.offset } ?? false
     }
 
     private func firstIndex(from offset: Offset) -> Int {

@@ -133,6 +133,15 @@ public enum Invariant: String, CaseIterable, Sendable {
     case offsetsRise
     /// A record that was read at an offset never changes or disappears.
     case readsAreConsistent
+    /// A `read_committed` consumer reaches the end of the log and builds the same state, whichever replica leads.
+    case viewsDoNotDependOnTheLeader
+    /// After DeleteRecords has succeeded, no later leader serves the deleted records.
+    case deletedRecordsStayDeleted
+    /// After a quorum recovery, a broker keeps or sets aside all its committed records until an operator confirms the
+    /// recovery (decision 0301).
+    case deletionsWaitForConfirmation
+    /// Every restore point of a backup can be restored, and passes the checks of `RestoreChecker`.
+    case backupsAreRestorable
 
     // Consumer group invariants, checked from the members' view.
     /// No partition is assigned to two members of a consumer group at the same time, and only the assigned member reads
@@ -214,8 +223,11 @@ final class ViolationLog {
     private(set) var list: [Violation] = []
     /// Called for each new violation.
     var onViolation: (Violation) -> Void = { _ in }
+    /// The invariants whose violations count.
+    var checkedRules = Set(Invariant.allCases)
 
     func report(_ rule: Invariant, _ cause: String) {
+        guard checkedRules.contains(rule) else { return }
         let violation = Violation(rule: rule, cause: cause)
         guard list.count < Self.countMax, !list.contains(violation) else { return }
         list.append(violation)

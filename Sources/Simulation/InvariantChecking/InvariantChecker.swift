@@ -1,5 +1,6 @@
 public import Broker
 package import Bytes
+package import InternalRecords
 public import Metadata
 public import Model
 public import SimulatedIO
@@ -92,6 +93,19 @@ public final class InvariantChecker {
 
     public func report(_ rule: Invariant, _ cause: String) { violationLog.report(rule, cause) }
 
+    /// Ignores all other invariants from now on, because the next fault loses committed changes.
+    package func checkOnly(_ rules: Set<Invariant>) { violationLog.checkedRules = rules }
+
+    /// The metadata that results from all committed records.
+    package var committedMetadata: MetadataImage { metadata.referenceImage }
+
+    /// Records that the metadata log continues at `offset`, after a snapshot with `records` and one voter.
+    package func quorumRecovered(at offset: Offset, with records: [MetadataRecord]) {
+        votes.voterCount = 1
+        quorum.restart(at: offset)
+        metadata.restart(with: records)
+    }
+
     // MARK: Nodes and their disks
 
     /// Registers a node's disk for checking.
@@ -154,6 +168,33 @@ public final class InvariantChecker {
     package func allowDeletion(_ topicPartition: TopicPartition, upTo offset: Offset) {
         partitions.deletions[topicPartition] = max(
             partitions.deletions[topicPartition] ?? .zero, offset)
+    }
+
+    /// Returns the highest offset below which a client has requested the deletion of records.
+    package func requestedStart(of topicPartition: TopicPartition) -> Offset {
+        partitions.deletions[topicPartition] ?? .zero
+    }
+
+    /// Records that DeleteRecords has succeeded for the records below `offset`.
+    package func recordDeletion(_ topicPartition: TopicPartition, upTo offset: Offset) {
+        if let key = metadata.key(of: topicPartition) {
+            partitions.recordDeletion(key, upTo: offset)
+        }
+    }
+
+    /// Returns true if a replica of the partition has completed a compaction.
+    package func wasCompacted(_ topicPartition: TopicPartition) -> Bool {
+        let track = metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0] }
+        return track?.observations.values.contains { $0.cleanedUpTo > .zero } == true
+    }
+
+    /// Returns the base offsets of the partition's batches that a node has in its log or has set aside.
+    package func storedOffsets(of topicPartition: TopicPartition, on node: BrokerID) -> Set<Offset>
+    {
+        let batches = disks.allLogs(of: node, topicPartition).flatMap {
+            $0.fingerprints(in: .zero..<Offset(.max))
+        }
+        return Set(batches.map(\.baseOffset))
     }
 
     /// Allows one unclean election in a partition. `body` is called when the elected replica starts to lead.

@@ -22,7 +22,7 @@ final class MetadataInvariants {
     private var keys: [TopicPartition: PartitionKey] = [:]
     private var applied: [BrokerID: Offset] = [:]
     /// The invariant checker's reference metadata image, built by replaying the committed records one at a time.
-    private var referenceImage = MetadataImage()
+    private(set) var referenceImage = MetadataImage()
     /// Called for each newly observed version of a partition's metadata, with the partition's key and name.
     var changed: (PartitionKey, TopicPartition, PartitionImage) -> Void = { _, _, _ in }
 
@@ -51,6 +51,16 @@ final class MetadataInvariants {
             }
         } catch {
             violations.report(.metadataAgrees, "cannot replay the committed metadata: \(error)")
+        }
+    }
+
+    /// Replaces the reference image with the snapshot of a recovered quorum.
+    func restart(with records: [MetadataRecord]) {
+        referenceImage = MetadataImage()
+        do {
+            notifyChanges(try records.flatMap { replayed(try referenceImage.apply($0)) })
+        } catch {
+            violations.report(.metadataAgrees, "cannot replay the recovered metadata: \(error)")
         }
     }
 

@@ -106,6 +106,16 @@ final class NodeDiskRegistry {
         }
     }
 
+    /// Returns the node's logs of a partition in all log directories and set-aside stores.
+    func allLogs(of node: BrokerID, _ partition: TopicPartition) -> [OnDiskLogView] {
+        let parents = (disks[node]?.paths ?? []).map {
+            $0.split(separator: "/", omittingEmptySubsequences: false).dropLast()
+        }
+        return Set(parents.filter { $0.last == "\(partition)"[...] }).compactMap {
+            log(of: node, in: $0.joined(separator: "/"), .visible)
+        }
+    }
+
     /// Returns the partition's log on the node's replaced disk, or nil if no disk was replaced.
     func formerLog(of node: BrokerID, _ partition: TopicPartition) -> OnDiskLogView? {
         formerIDs[node].flatMap { id in

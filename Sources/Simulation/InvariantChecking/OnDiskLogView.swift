@@ -107,7 +107,8 @@ final class OnDiskLogView {
                     guard range.contains(record.offset) else { continue }
                     found.append(
                         RecordFingerprint(
-                            offset: record.offset, key: record.key, value: record.value))
+                            offset: record.offset, key: record.key, value: record.value,
+                            isTransactional: batch.header.isTransactional))
                 }
             } catch {
                 // Skip a batch that cannot be decoded. The comparison then reports its records as missing.

@@ -56,6 +56,8 @@ final class PartitionCheckState {
     var removedReplicas: Set<BrokerID> = []
     /// Nodes whose replica was corrupted by a bit flip and is not yet repaired.
     var corruptReplicas: Set<BrokerID> = []
+    /// The offset of the latest successful DeleteRecords request, and the latest leader epoch at that time.
+    var deletion: OffsetAndEpoch?
     /// True if records are acknowledged without an fsync, so committed records may be lost.
     var isVolatile = false
     /// True if the topic is deleted. Followers may remove their logs before the leader applies the deletion.

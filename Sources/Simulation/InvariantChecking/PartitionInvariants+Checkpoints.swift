@@ -81,6 +81,28 @@ extension PartitionInvariants {
             "\(prefix), which leaves \(left) of the \(kept) bytes to retain")
     }
 
+    /// Records that DeleteRecords has succeeded for the records below `offset`.
+    func recordDeletion(_ key: PartitionKey, upTo offset: Offset) {
+        guard let track = partitionStates[key], let epoch = latestTenure(of: key)?.epoch,
+            offset > track.deletion?.offset ?? .zero
+        else { return }
+        track.deletion = OffsetAndEpoch(offset: offset, epoch: epoch)
+    }
+
+    /// Checks that a leader does not serve the records that an earlier leader has deleted on request.
+    func checkDeletion(
+        _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
+        _ track: PartitionCheckState
+    ) {
+        guard let deletion = track.deletion, status.leaderEpoch >= deletion.epoch,
+            status.earliestOffset < deletion.offset
+        else { return }
+        violations.report(
+            .deletedRecordsStayDeleted,
+            "\(track.name): leader \(incarnation.node.rawValue) begins at \(status.earliestOffset.rawValue), "
+                + "but the records below \(deletion.offset.rawValue) were deleted")
+    }
+
     /// Checks that a replica leaves a reassignment's adding replicas only if it is in the ISR or is being removed. That
     /// includes a new replica whose reassignment starts and completes in a single change.
     func checkAddedReplicas(

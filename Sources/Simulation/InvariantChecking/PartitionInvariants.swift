@@ -136,6 +136,7 @@ final class PartitionInvariants {
         checkCheckpoints(status, incarnation, track, before)
         if status.isLeader {
             checkLeaderTenure(status, incarnation, track)
+            checkDeletion(status, incarnation, track)
             checkISR(status, incarnation, track, committed)
             if status.highWatermark > track.committed.end { commit(status, incarnation, track) }
         } else if let before, before.isLeader, status.highWatermark > track.committed.end {

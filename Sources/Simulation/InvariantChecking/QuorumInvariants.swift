@@ -79,6 +79,12 @@ final class QuorumInvariants {
         return isNewLeader
     }
 
+    /// Continues the committed log at `offset`, the end of the snapshot of a recovered quorum.
+    func restart(at offset: Offset) {
+        (committed, committedVoters) = (CommittedLog(), nil)
+        (committed.start, committed.unseenEnd) = (offset, offset)
+    }
+
     private func checkSteppedDown(
         _ status: NodeQuorumStatus, _ incarnation: InvariantChecker.Incarnation, _ now: Instant
     ) {

@@ -1,7 +1,6 @@
-internal import InternalRecords
-internal import Metadata
-internal import Model
-internal import ToolKit
+package import InternalRecords
+package import Metadata
+package import Model
 
 /// The contents of the snapshot with which a recovered quorum starts (decision 0148). This type performs no I/O.
 ///
@@ -10,21 +9,21 @@ internal import ToolKit
 /// the lost records can have used, so that no value is assigned twice.
 ///
 /// The lost records may also have moved replicas or changed retention, so the snapshot starts a `DeletionHold`.
-struct RecoveredMetadata {
+package struct RecoveredMetadata {
     /// The increase of the metadata log offset. A broker epoch is an offset, so new broker epochs exceed lost epochs.
-    static let offsetIncrease: Int64 = 1_000_000_000
+    package static let offsetIncrease: Int64 = 1_000_000_000
     /// The increase of the Raft term and of each partition's leader epoch.
-    static let epochIncrease: Int32 = 100_000
+    package static let epochIncrease: Int32 = 100_000
     /// The increase of each partition epoch, which changes more often than the leader epoch.
-    static let partitionEpochIncrease: Int32 = 1_000_000
+    package static let partitionEpochIncrease: Int32 = 1_000_000
     /// The increase of the next producer ID, which is a million blocks of IDs.
-    static let producerIDIncrease: Int64 = 1_000_000_000
+    package static let producerIDIncrease: Int64 = 1_000_000_000
 
     /// The snapshot's ID, which is beyond the log of every former voter and observer.
-    let snapshotID: OffsetAndEpoch
-    private(set) var records: [MetadataRecord] = []
+    package let snapshotID: OffsetAndEpoch
+    package private(set) var records: [MetadataRecord] = []
     /// The partitions for which only lost brokers are known to have all acknowledged records.
-    private(set) var unavailablePartitions: [TopicPartition] = []
+    package private(set) var unavailablePartitions: [TopicPartition] = []
 
     /// - Parameters:
     ///   - end: The highest offset and the highest Raft term that the survivor has seen.
@@ -33,10 +32,10 @@ struct RecoveredMetadata {
     ///   - formerVoters: The voters of the lost quorum. Those that are running may have lost their disks too.
     ///   - probedBrokers: The brokers that the running brokers know, which `image` may lack.
     /// - Throws: A failure if a counter is too close to its limit.
-    init(
+    package init(
         from image: MetadataImage, end: OffsetAndEpoch, lostBrokers: Set<BrokerID>,
         survivor: BrokerID, formerVoters: Set<BrokerID>, probedBrokers: Set<BrokerID> = []
-    ) throws(ToolFailure) {
+    ) throws(QuorumRecoveryError) {
         snapshotID = OffsetAndEpoch(
             offset: Offset(try Self.increase(end.offset.rawValue, by: Self.offsetIncrease)),
             epoch: LeaderEpoch(try Self.increase(end.epoch.rawValue, by: Self.epochIncrease)))
@@ -97,7 +96,7 @@ struct RecoveredMetadata {
     /// Returns a partition without a leader, in which any surviving replica with all acknowledged records is eligible.
     private mutating func recover(
         _ stored: PartitionRecord, in image: MetadataImage, _ lostBrokers: Set<BrokerID>
-    ) throws(ToolFailure) -> PartitionRecord {
+    ) throws(QuorumRecoveryError) -> PartitionRecord {
         let complete = stored.isr + (stored.eligibleLeaderReplicas ?? [])
         let surviving = complete.filter { !lostBrokers.contains(BrokerID($0)) }
         let lastLeader = stored.leader >= 0 ? stored.leader : stored.lastKnownElr?.first
@@ -131,9 +130,9 @@ struct RecoveredMetadata {
     /// Returns `value + step`, provided that ten more such steps would not overflow.
     private static func increase<Value: FixedWidthInteger>(
         _ value: Value, by step: Value
-    ) throws(ToolFailure) -> Value {
+    ) throws(QuorumRecoveryError) -> Value {
         guard value <= Value.max - step * 11 else {
-            throw .failed(
+            throw QuorumRecoveryError(
                 "An offset, epoch or producer ID in the metadata is \(value), which is too high to be "
                     + "increased by \(step). Nothing was changed.")
         }

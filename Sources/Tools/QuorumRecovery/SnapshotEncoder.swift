@@ -1,12 +1,12 @@
-internal import Bytes
-internal import InternalRecords
-internal import Metadata
-internal import Model
-internal import Records
-internal import Wire
+package import Bytes
+package import InternalRecords
+package import Metadata
+package import Model
+package import Records
+package import Wire
 
 /// The encoder of the metadata snapshots (KIP-630) that `storage format` and `storage recover-quorum` write.
-struct SnapshotEncoder {
+package struct SnapshotEncoder {
     /// The size in bytes at which the encoder starts a new batch. Kafka reads batches of up to 8 MiB.
     private static let batchBytesTarget = 1 << 20
 
@@ -14,8 +14,13 @@ struct SnapshotEncoder {
     let epoch: LeaderEpoch
     let now: Timestamp
 
+    package init(epoch: LeaderEpoch, now: Timestamp) {
+        self.epoch = epoch
+        self.now = now
+    }
+
     /// Returns the entry of a `VotersRecord` for a controller that has one endpoint.
-    static func voter(_ key: ReplicaKey, at address: Endpoint) -> VotersRecord.Voter {
+    package static func voter(_ key: ReplicaKey, at address: Endpoint) -> VotersRecord.Voter {
         let endpoint = VotersRecord.Endpoint(
             name: address.listener, host: address.host, port: address.port)
         return VotersRecord.Voter(
@@ -24,7 +29,7 @@ struct SnapshotEncoder {
     }
 
     /// Returns the snapshot of a dynamic quorum: `kraft.version` 1, the voter set, and `records` in `versions`.
-    func snapshot(
+    package func snapshot(
         voters: [VotersRecord.Voter], records: [MetadataRecord] = [],
         versions: MetadataRecordVersions = .newest
     ) throws -> SharedBytes {
@@ -43,7 +48,7 @@ struct SnapshotEncoder {
     }
 
     /// Returns the batches that contain `records`, starting at `offset`.
-    func batches(
+    package func batches(
         of records: [MetadataRecord], in versions: MetadataRecordVersions, at offset: Int64
     ) throws -> SharedBytes {
         var writer = ByteWriter(capacity: 1024)
@@ -62,7 +67,7 @@ struct SnapshotEncoder {
     }
 
     /// Returns one batch that contains the given control records.
-    func controlBatch(
+    package func controlBatch(
         _ records: [(ControlRecordType, any RecordMessage)], at offset: Int64
     ) throws -> SharedBytes {
         var options = options(at: offset)
@@ -76,7 +81,7 @@ struct SnapshotEncoder {
         return try batch.finish()
     }
 
-    func options(at offset: Int64) -> RecordBatchBuilder.Options {
+    package func options(at offset: Int64) -> RecordBatchBuilder.Options {
         var options = RecordBatchBuilder.Options()
         options.baseOffset = Offset(offset)
         options.partitionLeaderEpoch = epoch

@@ -1,49 +1,49 @@
 internal import Bytes
-internal import InternalRecords
+package import InternalRecords
 internal import LogStorage
-internal import Metadata
-internal import Model
-internal import Ports
+package import Metadata
+package import Model
+package import Ports
 internal import Records
 internal import TextFormats
-internal import ToolKit
 internal import Wire
 
 /// A stopped node's copy of the cluster metadata: its newest snapshot and all records that follow the snapshot.
 ///
 /// The copy includes records that are not known to be committed, because a Raft leader would commit them too.
-struct StoredMetadata {
+package struct StoredMetadata {
     /// The largest snapshot that is read, in bytes.
     private static let snapshotBytesMax: Int64 = 4 << 30
     /// The largest incomplete write that is accepted at the end of the log, in bytes. It exceeds any single batch.
     private static let tornBytesMax: Int64 = 16 << 20
 
     /// The end offset of the copy and the epoch of its last record.
-    private(set) var position = OffsetAndEpoch(offset: .zero, epoch: .zero)
+    package private(set) var position = OffsetAndEpoch(offset: .zero, epoch: .zero)
     /// The time at which the last record was written.
-    private(set) var timestamp = Timestamp.none
+    package private(set) var timestamp = Timestamp.none
     /// The Raft term in `quorum-state`, which may exceed the epoch of the last record.
-    private(set) var storedTerm = Term.zero
+    package private(set) var storedTerm = Term.zero
     /// The latest voter set, or nil if the quorum is static.
-    private(set) var voters: [VotersRecord.Voter]?
+    package private(set) var voters: [VotersRecord.Voter]?
     /// The size in bytes of an incomplete write at the end of the log, which is ignored.
-    private(set) var tornBytes: Int64 = 0
+    package private(set) var tornBytes: Int64 = 0
     private var loader = MetadataBatchLoader()
 
     /// The metadata, without the records of an unfinished metadata transaction.
-    var image: MetadataImage { loader.published }
+    package var image: MetadataImage { loader.published }
 
     /// Reads the metadata in a log directory without changing any file.
     ///
     /// - Throws: A failure if a file is unreadable or corrupt, or if records are missing.
-    init(in logDirectory: String, on fileSystem: any FileSystem) throws(ToolFailure) {
+    package init(in logDirectory: String, on fileSystem: any FileSystem) throws(QuorumRecoveryError)
+    {
         let store = SnapshotStore(in: logDirectory, on: fileSystem)
         do {
             storedTerm = try Self.term(in: store)
             if let id = try store.list().last { try replaySnapshot(id, in: store) }
             if fileSystem.exists(store.directory) { try replayLog(in: store.directory, fileSystem) }
         } catch {
-            throw .failed(
+            throw QuorumRecoveryError(
                 "The metadata in \(store.directory) is corrupt or unreadable: \(error). Nothing was "
                     + "changed. Recover from another controller or from a broker.")
         }
@@ -148,7 +148,9 @@ struct StoredMetadata {
 
     /// Throws if other files in the log directory show that the metadata once reached beyond its present end. A log
     /// that was cut short otherwise looks like a log with an incomplete last write.
-    func checkComplete(in logDirectory: String, on fileSystem: any FileSystem) throws(ToolFailure) {
+    package func checkComplete(in logDirectory: String, on fileSystem: any FileSystem)
+        throws(QuorumRecoveryError)
+    {
         let directory = SnapshotStore(in: logDirectory, on: fileSystem).directory
         let impliedEnd: Offset
         let isCleanShutdown: Bool
@@ -156,7 +158,7 @@ struct StoredMetadata {
             impliedEnd = try ReadOnlyLog(in: directory, on: fileSystem).impliedEndOffset()
             isCleanShutdown = fileSystem.exists("\(logDirectory)/.kafka_cleanshutdown")
         } catch {
-            throw .failed(
+            throw QuorumRecoveryError(
                 "The metadata in \(directory) is unreadable: \(error). Nothing was changed.")
         }
         // A broker epoch is the offset of the broker's registration record.
@@ -171,7 +173,7 @@ struct StoredMetadata {
         } else {
             return
         }
-        throw .failed(
+        throw QuorumRecoveryError(
             "The metadata log in \(directory) is corrupt: it ends at offset \(position.offset.rawValue), but "
                 + "\(evidence). Nothing was changed. Recover from another controller or from a broker. If no other "
                 + "copy exists, add --allow-data-loss.")

@@ -16,7 +16,7 @@ struct SimulatorOptionsTests {
         let many = SimulatorOptions(["--twice", "3-9"])
         #expect(many?.configs.map(\.seed) == Array(3...9))
         #expect(many?.runsTwice == true)
-        #expect(many?.configs.prefix(2).map(\.kind) == [.faults, .transactions])
+        #expect(many?.configs.prefix(2).map(\.kind) == [.swarm, .swarm])
         #expect(SimulatorOptions(["--groups", "4"])?.configs == [SimulationConfig(4, .groups)])
     }
 

@@ -5,12 +5,13 @@ import Testing
 @Suite("Transaction seeds")
 struct TransactionSeedTests {
     @Test(arguments: [1, 2] as [UInt64])
-    func `a transaction simulation violates no invariant`(seed: UInt64) {
-        let run = TransactionScenario(seed: seed)
+    func `a transaction simulation violates no invariant`(seed: UInt64) throws {
+        let run = SwarmScenario(seed: seed, .transactions, recordsTimeline: true)
         run.execute()
         run.cluster.expectNoViolation()
-        #expect(run.history.commitCount > 20)
-        #expect(run.history.abortCount > 5)
+        let workload = try #require(run.parts.compactMap { $0 as? TransactionWorkload }.first)
+        #expect(workload.history.commitCount > 20)
+        #expect(workload.history.abortCount > 5)
     }
 
     @Test

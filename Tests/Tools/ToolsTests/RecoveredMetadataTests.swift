@@ -3,9 +3,8 @@ import Metadata
 import Model
 import TestSupport
 import Testing
-import ToolKit
 
-@testable import StorageTools
+@testable import QuorumRecovery
 
 @Suite("The metadata of a recovered quorum")
 struct RecoveredMetadataTests {
@@ -130,6 +129,6 @@ struct RecoveredMetadataTests {
 
     @Test func `recovery fails if a leader epoch is close to its limit`() throws {
         let image = try makeImage(isr: [1, 2, 3], leaderEpoch: .max - 5)
-        #expect(throws: ToolFailure.self) { try recover(image) }
+        #expect(throws: QuorumRecoveryError.self) { try recover(image) }
     }
 }

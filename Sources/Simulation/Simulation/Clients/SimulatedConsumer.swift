@@ -15,6 +15,10 @@ public final class SimulatedConsumer: @unchecked Sendable {
     private var consumer: LoopConsumer?
     /// The records read so far, by partition.
     public private(set) var records: [TopicPartition: [(offset: Offset, text: String)]] = [:]
+    /// The offset of the latest value of each key, by partition. A tombstone removes its key.
+    private(set) var latestOffsets: [TopicPartition: [SharedBytes: Offset]] = [:]
+    /// If true, the consumer maintains `latestOffsets`.
+    var tracksKeys = false
     /// A callback that is invoked for each record that the consumer receives.
     var onRecord: (String, Offset, TopicPartition) -> Void = { _, _, _ in }
     /// Called when the consumer receives a corrupt batch.
@@ -51,6 +55,10 @@ public final class SimulatedConsumer: @unchecked Sendable {
                 try chunk.forEachRecord { record in
                     let text = record.value?.utf8 ?? "no text"
                     records[chunk.partition, default: []].append((record.offset, text))
+                    if tracksKeys, let key = record.key {
+                        latestOffsets[chunk.partition, default: [:]][key] =
+                            record.value == nil ? nil : record.offset
+                    }
                     onRecord(text, record.offset, chunk.partition)
                 }
                 positions[chunk.partition] = chunk.nextOffset
@@ -68,6 +76,13 @@ public final class SimulatedConsumer: @unchecked Sendable {
             let next = history.allowsRetention ? consumer?.position(of: topicPartition) : nil
             return max(positions[topicPartition] ?? .zero, next ?? .zero)
                 >= history.end(of: topicPartition)
+        }
+    }
+
+    /// Returns true if the consumer has passed all committed records and transaction markers.
+    func hasReachedCommittedEnd(_ checker: InvariantChecker) -> Bool {
+        topicPartitions.allSatisfy {
+            consumer?.position(of: $0) ?? .none >= checker.committedEnd(of: $0)
         }
     }
 

@@ -39,6 +39,10 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
     public private(set) var isDone = false
     /// The time for which each transaction stays open, or nil to end each transaction as soon as possible.
     var transactionLength: Duration?
+    /// The time between two transactions, or nil to begin the next transaction at once.
+    var pause: Duration?
+    /// True if each record needs a key. The keys are unique, so compaction removes no committed record.
+    private let hasKeys: Bool
 
     public init(
         on host: SimulatedClientHost, id: Identifier, incarnation: Int, _ workload: Workload,
@@ -49,6 +53,7 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
         self.incarnation = incarnation
         topic = workload.topic
         partitionCount = workload.partitionCount
+        hasKeys = workload.isCompacted
         self.usesTransactionV2 = usesTransactionV2
         self.history = history
         self.timeline = timeline
@@ -101,7 +106,8 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
             try client?.beginTransaction()
             for partition in next.partitions {
                 let value = SharedBytes(utf8: next.text(partition))
-                let record = ProducerRecord(topic: topic, partition: partition, value: value)
+                let record = ProducerRecord(
+                    topic: topic, partition: partition, key: hasKeys ? value : nil, value: value)
                 _ = try client?.tryAppend(record, token: 0)
             }
         } catch {
@@ -128,7 +134,9 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
             producer.isDone =
                 commit && producer.isFinishing
                 && transaction.partitions.count == Int(producer.partitionCount)
-            if !producer.isDone { producer.open() }
+            guard !producer.isDone else { return }
+            guard let pause = producer.pause else { return producer.open() }
+            producer.schedule(after: pause) { if $0.client != nil { $0.open() } }
         }
     }
 

@@ -47,6 +47,10 @@ public final class Workload {
         (0..<partitionCount).map { TopicPartition(topic, $0) }
     }
 
+    var isCompacted: Bool {
+        settings.contains { $0.name == "cleanup.policy" && $0.value.hasPrefix("compact") }
+    }
+
     /// Creates the topic. Returns false if that does not succeed within `limit`.
     public func createTopic(
         through node: BrokerID? = nil, within limit: Duration = .seconds(10)
@@ -104,10 +108,28 @@ public final class Workload {
         let reader = SimulatedConsumer(
             on: cluster.makeClient(), topic: topic, partitionCount: partitionCount, rack: rack,
             isolation: isolation, timeline: cluster.timeline)
+        reader.tracksKeys = isCompacted
         reader.onCorruptBatch = { [checker = cluster.checker] in
             checker.report(.damageIsNotSent, $0)
         }
         return reader
+    }
+
+    /// Requests the deletion of the records below `offset`, unless an admin operation is pending. If the request
+    /// succeeds, no later leader may serve these records.
+    func deleteRecords(
+        of partition: TopicPartition, upTo offset: Offset, onSuccess: @escaping () -> Void
+    ) {
+        let (checker, nodes) = (cluster.checker, cluster.nodes)
+        guard admin.isIdle, let leader = checker.leadership(of: partition)?.node else { return }
+        let wasDiskFull = nodes.contains(where: \.disk.isFull)
+        checker.allowDeletion(partition, upTo: offset)
+        admin.deleteRecords(of: partition, upTo: offset, on: leader) {
+            // A full disk may store the log start offset only later (decision 0149).
+            guard !wasDiskFull, !nodes.contains(where: \.disk.isFull) else { return }
+            checker.recordDeletion(partition, upTo: offset)
+            onSuccess()
+        }
     }
 
     /// Stops sending new records. Records in flight still complete.
@@ -127,22 +149,36 @@ public final class Workload {
     public func check(within limit: Duration = .seconds(30)) -> [TopicPartition: [(
         offset: Offset, text: String
     )]] {
-        let last = makeReader()
-        last.start()
-        let isRead = cluster.time.advance(atMost: limit) {
-            last.hasReached(history) && reader?.hasReached(history) != false
+        Self.check([self], on: cluster, within: limit).first?.records ?? [:]
+    }
+
+    /// Reads the topics of several workloads at the same time, and reports any violations. Returns the consumers.
+    @discardableResult
+    static func check(
+        _ workloads: [Workload], on cluster: SimulatedCluster, within limit: Duration = .seconds(30)
+    ) -> [SimulatedConsumer] {
+        let readers = workloads.map { $0.makeReader() }
+        for reader in readers { reader.start() }
+        func firstUnread() -> Workload? {
+            zip(workloads, readers).first { workload, last in
+                !last.hasReached(workload.history)
+                    || workload.reader?.hasReached(workload.history) == false
+            }?.0
         }
-        guard !cluster.time.isHalted else { return [:] }
-        if !isRead {
+        _ = cluster.time.advance(atMost: limit) { firstUnread() == nil }
+        guard !cluster.time.isHalted else { return [] }
+        if let topic = firstUnread()?.topic {
             cluster.checker.report(
                 .clusterRecovers, "\(topic): some acknowledged records could not be read")
         }
         // Wait for unacknowledged records, which may follow the last acknowledged one.
         cluster.time.advance(.seconds(1))
-        reader?.close()
-        rereader?.close()
-        history.verify(last.records)
-        last.close()
-        return last.records
+        for (workload, last) in zip(workloads, readers) {
+            workload.reader?.close()
+            workload.rereader?.close()
+            workload.history.verify(last.records)
+            last.close()
+        }
+        return readers
     }
 }

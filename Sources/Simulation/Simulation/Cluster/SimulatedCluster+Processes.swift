@@ -1,11 +1,11 @@
-internal import ClientRuntime
-internal import SimulatedIO
-internal import Simulation
+package import ClientRuntime
+package import SimulatedIO
 
 extension SimulatedCluster {
     /// Starts a process with one event loop on a client host. A scenario can pause and kill the process.
-    func startClientProcess(on host: String) -> (process: SimulatedProcess, runtime: ClientRuntime)
-    {
+    package func startClientProcess(on host: String) -> (
+        process: SimulatedProcess, runtime: ClientRuntime
+    ) {
         let process = SimulatedProcess(host: host, time: time)
         let runtime = ClientRuntime(
             loop: SimulatedLoop(process, number: 1),

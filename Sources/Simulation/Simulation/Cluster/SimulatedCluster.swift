@@ -101,6 +101,7 @@ public final class SimulatedCluster {
         } else {
             duplicate.format(clusterID: Self.clusterID, voters: [])
         }
+        duplicate.objectStore = original.objectStore
         duplicates.append(duplicate)
         return duplicate
     }

@@ -43,6 +43,8 @@ public final class SimulatedNode: @unchecked Sendable {
     private var servers: [(server: BrokerServer, loops: [SimulatedLoop])] = []
     /// The bucket of the node's tiered storage, or nil if the node has no tiered storage.
     var objectStore: SimulatedObjectStore?
+    /// The time until which `start` has no effect, because the host is away.
+    var absentUntil = Instant.zero
     /// The metrics of the node's latest process.
     private(set) var metrics = Metrics()
     /// True while the node serves clients.
@@ -151,7 +153,7 @@ public final class SimulatedNode: @unchecked Sendable {
 
     /// Starts the process. The node serves clients later, once it has joined the cluster.
     public func start() {
-        guard !isRunning else { return }
+        guard !isRunning, time.now >= absentUntil else { return }
         incarnation += 1
         failure = nil
         metrics = Metrics()

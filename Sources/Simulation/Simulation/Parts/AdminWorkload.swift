@@ -19,6 +19,10 @@ final class AdminWorkload {
     /// Enables the `lowerMinISRWhileLeaderIsPaused` scenario. False in most runs, and cleared once the scenario has
     /// started.
     var lowersMinISRWhileLeaderPaused = false
+    /// If false, the workload only moves replicas and deletes records.
+    var changesTopics = true
+    /// The features of which the workload has requested an operation.
+    private(set) var usedFeatures: Set<Feature> = []
     /// The end time of the current scripted scenario, which other operations would disturb.
     private var scenarioEnd = Instant.zero
     private let shortLivedTopics: ShortLivedTopics
@@ -58,6 +62,8 @@ final class AdminWorkload {
         if lowersMinISRWhileLeaderPaused, cluster.randomInt(0...5) == 0 {
             return lowerMinISRWhileLeaderIsPaused()
         }
+        guard changesTopics else { return }
+        usedFeatures.insert(.topicChanges)
         switch cluster.randomInt(0...17) {
         case 0, 1: create()
         case 2: remove()
@@ -167,7 +173,9 @@ final class AdminWorkload {
         var brokers = cluster.nodes.filter(\.role.isBroker).map(\.id)
         while brokers.count > 3 { brokers.remove(at: cluster.randomInt(0...brokers.count - 1)) }
         let first = brokers.remove(at: cluster.randomInt(0...brokers.count - 1))
-        admin.assign([first] + brokers, to: topicPartition)
+        admin.assign([first] + brokers, to: topicPartition) { [weak self] in
+            self?.usedFeatures.insert(.reassignment)
+        }
     }
 
     /// Moves a random replica to a random log directory of its broker.
@@ -176,6 +184,7 @@ final class AdminWorkload {
             cluster.randomInt(0...movingBetweenDirectories.count - 1)]
         let brokers = cluster.nodes.filter(\.role.isBroker)
         let directories = cluster.plan.directories
+        usedFeatures.insert(.directoryMoves)
         admin.move(
             topicPartition, of: brokers[cluster.randomInt(0...brokers.count - 1)].id,
             to: directories[cluster.randomInt(0...directories.count - 1)])

@@ -47,6 +47,7 @@ extension FaultInjector {
         guard var fault = checkpointFault, !isOver, !cluster.time.isHalted else { return }
         defer { checkpointFault = fault }
         faultCount += 1
+        injectedFaults.insert(.checkpointFailure)
         let one = cluster.nodes[fault.random.nextInt(cluster.nodes.count)]
         let affected = fault.random.nextInt(4) == 0 ? [one] : cluster.nodes
         if fault.random.nextInt(2) == 0 {

@@ -18,6 +18,7 @@ extension FaultInjector {
             let (leader, joiner) = expansion(in: bytes), cluster.randomInt(0...1) == 0
         else { return }
         faultCount += 1
+        injectedFaults.insert(.isrExpansionFailure)
         nextISRFaultTime = cluster.time.now + Self.isrFaultInterval
         if cluster.randomInt(0...1) == 0 {
             delayRequest(of: leader, on: connection, about: joiner)

@@ -18,7 +18,7 @@ final class FaultInjector {
     private(set) var replaced: BrokerID?
     private var nodesIgnoringFsync: Set<BrokerID> = []
     /// Nodes whose disks were full, failed or stalled. They need a restart to bring offline directories back.
-    private var nodesNeedingRestart: Set<BrokerID> = []
+    private(set) var nodesNeedingRestart: Set<BrokerID> = []
 
     /// Returns whether a voter's disk may be replaced now. The other voters must still form a majority of the current
     /// voter set.
@@ -31,44 +31,63 @@ final class FaultInjector {
     var onBitFlip: (TopicPartition) -> Void = { _ in }
 
     /// The node whose disk is corrupted with bit flips. No other disk may be corrupted.
-    private var bitFlipNode: BrokerID?
+    private(set) var bitFlipNode: BrokerID?
     /// Partitions whose logs may be corrupted with bit flips. Empty in most simulations.
     private let corruptiblePartitions: [TopicPartition]
     /// Partitions with a durability guarantee.
     let durablePartitions: [TopicPartition]
 
-    private let lacksDescriptors: Bool
+    /// The enabled faults, as far as they are optional.
+    private let faults: Set<Fault>
+    /// The faults that have taken effect in a swarm run.
+    var injectedFaults: Set<Fault> = []
     /// The fault in which checkpoint writes fail or hang, or nil if this simulation does not inject it.
     var checkpointFault: CheckpointFault?
     /// The end of the election storm. Until then, voters may crash right after they grant a vote.
     var stormUntil = Instant.zero
     /// The earliest time at which the next fault may be injected into an ISR expansion.
     var nextISRFaultTime = Instant.zero
-    /// True once fault injection has ended.
+    /// True while fault injection has ended or is suspended.
     private(set) var isOver = false
 
     /// - Parameters:
     ///   - durablePartitions: Partitions that must not lose data.
     ///   - corruptiblePartitions: Partitions in which bits flip on disk.
-    ///   - features: The optional faults that are enabled in this run.
+    ///   - faults: The optional faults that are enabled in this run.
     init(
         of cluster: SimulatedCluster, durablePartitions: [TopicPartition],
-        corruptiblePartitions: [TopicPartition],
-        _ features: FaultInjectionFeatures
+        corruptiblePartitions: [TopicPartition], faults: Set<Fault>
     ) {
         self.cluster = cluster
         self.durablePartitions = durablePartitions
         self.corruptiblePartitions = corruptiblePartitions
-        lacksDescriptors = features.lacksDescriptors
-        if features.failsCheckpoints { checkpointFault = CheckpointFault(seed: cluster.seed) }
-        if features.losesPowerAfterTruncation {
+        self.faults = faults
+        if faults.contains(.checkpointFailure) {
+            checkpointFault = CheckpointFault(seed: cluster.seed)
+        }
+        if faults.contains(.powerLossAfterTruncation) {
             cluster.checker.onLogTruncation { [weak self] in self?.logTruncated(on: $0) }
         }
-        if features.targetsISRChanges {
+        if faults.contains(.isrExpansionFailure) {
             cluster.network.onRequestSent = { [weak self] in self?.requestSent($0, by: $1) }
         }
         cluster.checker.onVoteGranted { [weak self] in self?.voteGranted(by: $0) }
         cluster.checker.onVoterSetAppended { [weak self] in self?.votersWritten(by: $0) }
+    }
+
+    /// Keeps the faults within the limits of a quorum whose voter set changes.
+    func coordinate(with voters: VoterChangeWorkload?) {
+        guard let voters else { return }
+        // One voter may be removed, and a delayed request may remove a second one.
+        cluster.checker.setVoterCount(cluster.plan.controllers.count - 2)
+        mayReplaceVoterDisk = { voters.areAllControllersVoters }
+        onLeaderIsolated = { voters.leaderCutOff($0) }
+    }
+
+    /// True if a disk replacement destroyed the last in-sync replica of a partition that has no other eligible leader.
+    /// The controller then waits for an operator to choose a leader.
+    var needsUncleanElection: Bool {
+        replaced.map { cluster.checker.lacksLeader(since: $0) } ?? false
     }
 
     private func randomNode() -> SimulatedNode {
@@ -79,10 +98,11 @@ final class FaultInjector {
     func injectFault() {
         guard !cluster.time.isHalted else { return }
         faultCount += 1
-        if lacksDescriptors { changeDescriptorSupply(of: randomNode()) }
+        if faults.contains(.descriptorShortage) { changeDescriptorSupply(of: randomNode()) }
         let node = randomNode()
         if !corruptiblePartitions.isEmpty, cluster.randomInt(0...2) == 0 {
-            return flipBit(on: node)
+            flipBit(on: node)
+            return
         }
         if node.directories.count > 1, cluster.randomInt(0...7) == 0 {
             return cluster.randomInt(0...1) == 0 ? failDirectory(of: node) : shrinkISRToOneReplica()
@@ -97,10 +117,10 @@ final class FaultInjector {
         case 6, 7: if node.isPaused { node.resume() } else { node.pause() }
         case 8, 9: cutOff(node)
         case 10: partitionNetwork(around: node)
-        case 11, 12, 13: injectDiskFault(of: node)
+        case 11, 12, 13: injectDiskFault(cluster.pick(Self.diskFaults), of: node)
         case 14: slowLinks(of: node)
         case 15: breakConnections(of: node)
-        case 16: node.clock.set(aheadBy: .seconds(cluster.randomInt(-2_000...2_000)))
+        case 16: jumpClock(of: node)
         case 17: replaceDisk(of: node)
         case 18: healAllFaults()
         case 24, 25: beginElectionStorm()
@@ -111,13 +131,17 @@ final class FaultInjector {
         }
     }
 
+    func jumpClock(of node: SimulatedNode) {
+        node.clock.set(aheadBy: .seconds(cluster.randomInt(-2_000...2_000)))
+    }
+
     // MARK: Power and disks
 
     func losePower(_ node: SimulatedNode) {
         if !nodesIgnoringFsync.contains(node.id) { node.losePower() }
     }
 
-    private func losePowerDuringWrite(_ node: SimulatedNode) {
+    func losePowerDuringWrite(_ node: SimulatedNode) {
         if !nodesIgnoringFsync.contains(node.id) {
             node.losePower(afterOperations: cluster.randomInt(0...40))
         }
@@ -126,40 +150,38 @@ final class FaultInjector {
     /// Marks the node's disk as faulty, so that `healAllFaults` restarts the node to bring offline directories back.
     func markForRestart(_ node: SimulatedNode) { nodesNeedingRestart.insert(node.id) }
 
-    private func injectDiskFault(of node: SimulatedNode) {
-        let fault: String
-        switch cluster.randomInt(0...5) {
-        case 0, 1:
-            let length = Duration.milliseconds(cluster.randomInt(10...8_000))
-            node.disk.stall(for: length)
-            nodesNeedingRestart.insert(node.id)
-            fault = "hangs for \(length)"
-        case 2:
-            node.disk.syncLatency = 5_000...80_000
-            fault = "is slow"
-        case 3:
-            node.disk.isFull = true
-            nodesNeedingRestart.insert(node.id)
-            fault = "is full"
-        case 4:
-            node.disk.failsSyncs = true
-            nodesNeedingRestart.insert(node.id)
-            fault = "fails to sync"
-        default:
-            guard replaced == nil else { return }
+    /// The faults that `injectDiskFault` accepts. A stall occurs twice as often as the other faults.
+    static let diskFaults: [Fault] = [
+        .diskStall, .diskStall, .slowDisk, .fullDisk, .failedSync, .ignoredSync,
+    ]
+
+    /// Injects one of `diskFaults`. Returns false if the fault would exceed the fault limits.
+    @discardableResult
+    func injectDiskFault(_ fault: Fault, of node: SimulatedNode) -> Bool {
+        if fault == .ignoredSync {
+            guard replaced == nil else { return false }
             nodesIgnoringFsync.insert(node.id)
             // Cancel any scheduled power loss, which could otherwise trigger after the disk starts ignoring fsync.
             node.disk.cancelPowerFailure()
             cluster.checker.markFsyncIgnored(node.id)
             node.disk.ignoresSyncs = cluster.randomInt(0...1) == 0
-            fault = "may ignore fsync"
+        } else if fault == .slowDisk {
+            node.disk.syncLatency = 5_000...80_000
+        } else {
+            markForRestart(node)
         }
-        cluster.timeline.add("disk of node \(node.id.rawValue) \(fault)")
+        if fault == .diskStall {
+            node.disk.stall(for: .milliseconds(cluster.randomInt(10...8_000)))
+        }
+        if fault == .fullDisk { node.disk.isFull = true }
+        if fault == .failedSync { node.disk.failsSyncs = true }
+        cluster.timeline.add("disk of node \(node.id.rawValue): \(fault.rawValue)")
+        return true
     }
 
     /// Makes the node see a randomly chosen level of file descriptor pressure. The level stays the same when the node
     /// closes descriptors.
-    private func changeDescriptorSupply(of node: SimulatedNode) {
+    func changeDescriptorSupply(of node: SimulatedNode) {
         let stages: [FileDescriptorPressure] = [.ample, .low, .rejectingAllConnections, .exhausted]
         let supply = stages[cluster.randomInt(0...stages.count - 1)]
         node.disk.descriptorSupply = supply
@@ -190,7 +212,9 @@ final class FaultInjector {
 
     /// Replaces the node's disk, unless that would exceed the fault limits.
     func replaceDisk(of node: SimulatedNode) {
-        guard replaced == nil, nodesIgnoringFsync.isEmpty, bitFlipNode == nil else { return }
+        guard faults.contains(.diskReplacement), replaced == nil, nodesIgnoringFsync.isEmpty,
+            bitFlipNode == nil
+        else { return }
         guard !node.role.isController || cluster.plan.hasDynamicQuorum else { return }
         guard !node.role.isController || mayReplaceVoterDisk() else { return }
         replaced = node.id
@@ -198,15 +222,15 @@ final class FaultInjector {
     }
 
     /// Flips one bit in a batch that all other replicas have, or occasionally removes the batch with its segment.
-    private func flipBit(on node: SimulatedNode) {
+    /// Returns false if the node has no such batch.
+    @discardableResult
+    func flipBit(on node: SimulatedNode) -> Bool {
         guard node.role.isBroker, replaced == nil, bitFlipNode == nil || bitFlipNode == node.id
-        else {
-            return
-        }
+        else { return false }
         let topicPartition = corruptiblePartitions[
             cluster.randomInt(0...corruptiblePartitions.count - 1)]
         let batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
-        guard !batches.isEmpty else { return }
+        guard !batches.isEmpty else { return false }
         let batch = batches[cluster.randomInt(0...batches.count - 1)]
         let byte = cluster.randomInt(Self.firstCorruptibleByte...batch.bytes.count - 1)
         bitFlipNode = node.id
@@ -214,7 +238,8 @@ final class FaultInjector {
         // The marker that lists a segment becomes durable with a later segment.
         let later = batches.filter { $0.offsets.lowerBound > batch.offsets.lowerBound }
         if byte % 4 == 0, Set(later.map(\.path)).subtracting([batch.path]).count >= 2 {
-            return loseSegment(of: batch, from: byte % 8 == 0 ? nil : byte, on: node)
+            loseSegment(of: batch, from: byte % 8 == 0 ? nil : byte, on: node)
+            return true
         }
         cluster.timeline.add(
             "disk of node \(node.id.rawValue) flips a bit of \(topicPartition) at "
@@ -222,6 +247,7 @@ final class FaultInjector {
         node.disk.flipBit(
             cluster.randomInt(0...7), ofByte: batch.bytes.lowerBound + byte, in: batch.path)
         onBitFlip(topicPartition)
+        return true
     }
 
     /// Cuts a segment off at `byte` of `batch`. Deletes the segment instead if `byte` is nil or the node is running,
@@ -253,6 +279,7 @@ final class FaultInjector {
                 node.isRunning
             else { return }
             faultCount += 1
+            injectedFaults.insert(.powerLossAfterTruncation)
             losePower(node)
             cluster.time.schedule(after: downtime) { node.start() }
         }
@@ -264,7 +291,7 @@ final class FaultInjector {
         cluster.nodes.filter { $0.id != node.id }
     }
 
-    private func cutOff(_ node: SimulatedNode) {
+    func cutOff(_ node: SimulatedNode) {
         let isBothWays = cluster.randomInt(0...1) == 0
         let isFromAll = cluster.randomInt(0...1) == 0
         let others = others(than: node)
@@ -275,7 +302,7 @@ final class FaultInjector {
     }
 
     /// Splits the network into two random groups. In half of the cases, `node` stays connected to both.
-    private func partitionNetwork(around node: SimulatedNode) {
+    func partitionNetwork(around node: SimulatedNode) {
         let isBridge = cluster.randomInt(0...1) == 0
         var sides: [Bool] = []
         for _ in cluster.nodes { sides.append(cluster.randomInt(0...1) == 0) }
@@ -287,7 +314,7 @@ final class FaultInjector {
         }
     }
 
-    private func slowLinks(of node: SimulatedNode) {
+    func slowLinks(of node: SimulatedNode) {
         let quality = SimulatedNetwork.LinkQuality(
             extraDelay: .milliseconds(cluster.randomInt(0...100)),
             lossOneIn: cluster.randomInt(0...20))
@@ -298,7 +325,7 @@ final class FaultInjector {
         }
     }
 
-    private func breakConnections(of node: SimulatedNode) {
+    func breakConnections(of node: SimulatedNode) {
         cluster.network.duplicateConnectionOneIn = cluster.randomInt(0...1) * 5
         let others = others(than: node)
         let other = others[cluster.randomInt(0...others.count - 1)]
@@ -308,7 +335,7 @@ final class FaultInjector {
     }
 
     /// Delays one connection between two nodes and leaves their other connections unaffected.
-    private func delayOneConnection(of node: SimulatedNode) {
+    func delayOneConnection(of node: SimulatedNode) {
         let others = others(than: node)
         let other = others[cluster.randomInt(0...others.count - 1)]
         let delay = Duration.milliseconds(cluster.randomInt(20...3_000))
@@ -323,8 +350,12 @@ final class FaultInjector {
     /// Ends fault injection and heals all faults.
     func end() {
         isOver = true
+        for node in cluster.nodes { node.absentUntil = .zero }
         healAllFaults()
     }
+
+    /// Continues the fault injection after `end`.
+    func resume() { isOver = false }
 
     /// Heals all faults and restarts stopped nodes. Lost data stays lost.
     func healAllFaults() {

@@ -22,10 +22,8 @@ final class TieredCluster {
 
     /// The time after which a broker's request to the metadata topic fails.
     static let metadataTimeout = Duration.seconds(20)
-    private static let settlingTime = Duration.seconds(90)
     /// The time for which a step waits for uploads to a degraded store before it heals the store.
     private static let degradedUploadTime = Duration.seconds(45)
-    private static let pollInterval = Duration.milliseconds(100)
 
     let cluster: SimulatedCluster
     let store: SimulatedObjectStore
@@ -34,21 +32,30 @@ final class TieredCluster {
     /// The number of records that consumers have read from the bucket.
     private(set) var remoteReadCount = 0
 
-    init(seed: UInt64, _ plan: ClusterSpec) {
+    /// The `server.properties` lines that make the brokers upload and delete segments within a second.
+    static let brokerSettings = [
+        "remote.log.storage.system.enable=true", "remote.log.manager.task.interval.ms=300",
+        "remote.log.manager.task.retry.backoff.max.ms=2000", "log.retention.check.interval.ms=300",
+        "remote.log.reader.cache.bytes=1048576", "log.segment.delete.delay.ms=100",
+        "rlmm.config.remote.log.metadata.topic.num.partitions=2",
+    ]
+
+    convenience init(seed: UInt64, _ plan: ClusterSpec) {
         var plan = plan
+        plan.settings += Self.brokerSettings
         plan.settings += [
-            "remote.log.storage.system.enable=true", "remote.log.manager.task.interval.ms=300",
-            "remote.log.manager.task.retry.backoff.max.ms=2000",
-            "log.retention.check.interval.ms=300",
-            "remote.log.reader.cache.bytes=1048576", "log.segment.delete.delay.ms=100",
-            "rlmm.config.remote.log.metadata.topic.num.partitions=2",
             "transaction.state.log.num.partitions=1", "deleted.topic.retention.ms=8000",
             "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
             // An idle producer would otherwise create a deleted topic again, which prevents its undeletion.
             "auto.create.topics.enable=false",
         ]
-        cluster = SimulatedCluster(seed: seed, plan)
-        store = SimulatedObjectStore(time: cluster.time, seed: seed)
+        self.init(on: SimulatedCluster(seed: seed, plan))
+    }
+
+    /// Adds a bucket to a cluster that has `brokerSettings` and has not started yet.
+    init(on cluster: SimulatedCluster) {
+        self.cluster = cluster
+        store = SimulatedObjectStore(time: cluster.time, seed: cluster.seed)
         for node in cluster.nodes { node.objectStore = store }
         let report = { [unowned checker = cluster.checker] in checker.report($0, $1) }
         invariants = TieredStorageInvariants(store, report: report)
@@ -64,7 +71,7 @@ final class TieredCluster {
         ]
     }
 
-    var brokers: [SimulatedNode] { cluster.nodes.filter(\.role.isBroker) }
+    var brokers: [SimulatedNode] { cluster.brokers }
 
     /// Returns the ISR members, with the leader last. The result is empty while the partition has no leader.
     func inSync(_ partition: TopicPartition) -> [SimulatedNode] {
@@ -160,36 +167,6 @@ final class TieredCluster {
 
     // MARK: Steps
 
-    /// Advances time until `condition` is true. If the condition is still false after `settlingTime`, this method
-    /// reports a violation of `rule` and returns false. The method also returns false if the simulation has halted.
-    @discardableResult
-    func expect(_ rule: Invariant, _ cause: @autoclosure () -> String, _ condition: () -> Bool)
-        -> Bool
-    {
-        let deadline = cluster.time.now + Self.settlingTime
-        while !cluster.time.isHalted, cluster.time.now < deadline {
-            if condition() { return true }
-            cluster.time.advance(Self.pollInterval)
-        }
-        if !cluster.time.isHalted { cluster.checker.report(rule, cause()) }
-        return false
-    }
-
-    /// Advances time until `condition` is true. Reports a violation of `clusterRecovers` after a timeout.
-    @discardableResult
-    func waitUntil(_ expectation: String, _ condition: () -> Bool) -> Bool {
-        expect(.clusterRecovers, "timed out waiting until \(expectation)", condition)
-    }
-
-    /// Starts the nodes that are down, and waits until all replicas are in sync.
-    @discardableResult
-    func waitUntilHealthy() -> Bool {
-        expect(.clusterRecovers, cluster.checker.unhealthyReason ?? "a node does not serve") {
-            if cluster.nodes.contains(where: { !$0.isRunning }) { cluster.healAllFaults() }
-            return cluster.nodes.allSatisfy(\.isServing) && cluster.checker.unhealthyReason == nil
-        }
-    }
-
     /// Kills a follower of a healthy partition, and waits until the other replicas have deleted local records that the
     /// follower lacks. Returns the follower, or nil if that state was not reached. A producer must be running.
     ///
@@ -202,13 +179,13 @@ final class TieredCluster {
         guard !followers.isEmpty else { return nil }
         let follower = followers[cluster.randomInt(0...followers.count - 1)]
         if replacingDisk { follower.replaceDisk() } else { follower.kill() }
-        waitUntil("the killed follower has left the ISR") {
+        cluster.waitUntil("the killed follower has left the ISR") {
             !inSync(partition).contains { $0 === follower }
         }
         let end = cluster.checker.committedEnd(of: partition)
         let (faults, healingTime) = (store.faults, cluster.time.now + Self.degradedUploadTime)
         defer { store.faults = faults }
-        let isBehind = waitUntil("later records are only in the bucket") {
+        let isBehind = cluster.waitUntil("later records are only in the bucket") {
             if cluster.time.now >= healingTime { store.faults = SimulatedObjectStore.Faults() }
             return localStart(of: partition) > end
         }
@@ -232,10 +209,10 @@ final class TieredCluster {
         cluster.time.advance(.milliseconds(cluster.randomInt(0...600)))
         let hasDiscardedUploads = elect(elected, kind, in: partition, of: workload)
         let end = cluster.checker.committedEnd(of: partition)
-        waitUntil("the new leader commits records") {
+        cluster.waitUntil("the new leader commits records") {
             cluster.checker.committedEnd(of: partition) > end
         }
-        waitUntilHealthy()
+        cluster.waitUntilHealthy()
         return hasDiscardedUploads
     }
 
@@ -248,9 +225,9 @@ final class TieredCluster {
         of workload: Workload
     ) -> Bool {
         for broker in brokers { broker.kill() }
-        waitUntil("the partition has no leader") { inSync(partition).isEmpty }
+        cluster.waitUntil("the partition has no leader") { inSync(partition).isEmpty }
         elected.start()
-        waitUntil("the stale replica's broker serves") { elected.isServing }
+        cluster.waitUntil("the stale replica's broker serves") { elected.isServing }
         let timeout = cluster.time.now + Self.metadataTimeout
         var hasDiscardedUploads: Bool?
         cluster.checker.allowUncleanElection(in: partition) { [unowned self] result in
@@ -261,14 +238,14 @@ final class TieredCluster {
                 mayDiscardUploads: kind == .staleListing && cluster.time.now >= timeout)
         }
         workload.admin.electUncleanLeader(of: partition, through: elected.id)
-        waitUntil("the stale replica is elected") { inSync(partition).last === elected }
+        cluster.waitUntil("the stale replica is elected") { inSync(partition).last === elected }
         if kind != .staleReplica {
             _ = cluster.time.advance(atMost: Self.metadataTimeout + .seconds(2)) {
                 hasDiscardedUploads != nil
             }
         }
         cluster.healAllFaults()
-        waitUntil("the elected replica leads") { hasDiscardedUploads != nil }
+        cluster.waitUntil("the elected replica leads") { hasDiscardedUploads != nil }
         return hasDiscardedUploads == true
     }
 }

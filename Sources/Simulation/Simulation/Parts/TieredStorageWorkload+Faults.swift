@@ -3,62 +3,47 @@ internal import Model
 internal import Ports
 internal import SimulatedIO
 
-/// The faults of the tiered storage simulation.
-extension TieredStorageScenario {
-    func pick<Element>(_ elements: [Element]) -> Element {
-        elements[cluster.randomInt(0...elements.count - 1)]
+/// The operations and faults of tiered storage.
+extension TieredStorageWorkload {
+    func performRandomOperation() {
+        if cluster.isChosen(oneIn: 6) { readFromStart(cluster.pick([orders, events])) }
+        if selection.has(.deleteRecords), cluster.isChosen(oneIn: 16) {
+            deleteRecords(of: cluster.pick(orders.partitions))
+        }
     }
 
-    func injectFault() {
-        faultCount += 1
-        let node = pick(cluster.nodes)
-        guard node.isRunning else { return node.start() }
-        if node.isPaused { return node.resume() }
-        let partition = pick(pick(workloads).partitions)
-        switch cluster.randomInt(0...21) {
-        case 0: node.kill()
-        case 1: node.losePower()
-        case 2: node.losePower(afterOperations: cluster.randomInt(1...60))
-        case 3: node.pause()
-        case 4: cluster.isolate(node)
-        case 5: loseDerivedFiles(of: partition, on: node)
-        case 6, 7, 8: reassign(partition)
-        case 9 where node.role.isBroker:
-            orders.admin.move(partition, of: node.id, to: pick(node.directories))
-        case 10: deleteRecords(of: pick(orders.partitions))
-        case 11: store.outage = pick([.unavailable, .accessDenied, .noSuchBucket])
-        case 12, 13: degradeStore()
-        case 14: damageObjects()
-        case 15, 16, 17: readFromStart(pick([orders, events]))
-        case 18, 19: healStore()
-        default: cluster.healAllFaults()
-        }
+    func inject(_ fault: Fault) -> Bool {
+        let actions: [Fault: () -> Void] = [
+            .storeErrors: degradeStore, .damagedObjects: damageObjects,
+            .lostDerivedFiles: loseDerivedFiles, .uncleanElection: electUncleanly,
+            .storeOutage: { [self] in
+                store.outage = cluster.pick([.unavailable, .accessDenied, .noSuchBucket])
+            },
+        ]
+        return actions[fault]?() != nil
     }
 
     /// Makes the store slow and unreliable. A failed upload can leave some of its objects in the bucket (Redpanda issue
     /// 8959).
     func degradeStore() {
         var faults = SimulatedObjectStore.Faults()
-        faults.latency = 2_000...pick([30_000, 600_000])
-        (faults.failurePercent, faults.lostResponsePercent) = (pick([0, 15]), pick([0, 15]))
-        (faults.lateWritePercent, faults.lateWriteDelay) = (pick([0, 5]), 100_000...3_000_000)
+        faults.latency = 2_000...cluster.pick([30_000, 600_000])
+        (faults.failurePercent, faults.lostResponsePercent) = (
+            cluster.pick([0, 15]), cluster.pick([0, 15])
+        )
+        (faults.lateWritePercent, faults.lateWriteDelay) = (
+            cluster.pick([0, 5]), 100_000...3_000_000
+        )
         store.faults = faults
     }
 
-    /// Heals the store, the links and the nodes, and cancels the power losses that have not happened yet.
-    func healEverything() {
-        healStore()
-        cluster.healAllFaults()
-        for node in cluster.nodes { node.disk.cancelPowerFailure() }
-    }
-
-    private func healStore() {
+    func heal() {
         (store.outage, store.faults) = (nil, SimulatedObjectStore.Faults())
         for (key, content) in damagedObjects where store[key] != nil { store[key] = content }
         damagedObjects = []
     }
 
-    /// Corrupts some segments by truncating them or flipping a bit, and starts a consumer that reads them. `healStore`
+    /// Corrupts some segments by truncating them or flipping a bit, and starts a consumer that reads them. `heal`
     /// repairs the segments.
     private func damageObjects() {
         guard damagedObjects.isEmpty else { return }
@@ -77,17 +62,6 @@ extension TieredStorageScenario {
         readFromStart(orders)
     }
 
-    /// Moves a partition to three random brokers. A new replica starts from the bucket, and may become the leader.
-    private func reassign(_ partition: TopicPartition) {
-        var brokers = tiered.brokers.map(\.id)
-        let replicas = (0..<3).map { _ in
-            brokers.remove(at: cluster.randomInt(0...brokers.count - 1))
-        }
-        orders.admin.assign(replicas, to: partition) { [admin = orders.admin] in
-            admin.electPreferredLeaders()
-        }
-    }
-
     /// Deletes records up to an offset that is usually in the middle of a segment (Redpanda issue 26052).
     private func deleteRecords(of partition: TopicPartition) {
         guard let leader = cluster.checker.leadership(of: partition) else { return }
@@ -99,9 +73,12 @@ extension TieredStorageScenario {
 
     /// Removes a replica's leader epoch checkpoint or its producer snapshots, which the replica must then restore from
     /// the remote segments.
-    private func loseDerivedFiles(of partition: TopicPartition, on node: SimulatedNode) {
+    private func loseDerivedFiles() {
+        let (partition, node) = (
+            cluster.pick(workloads.flatMap(\.partitions)), cluster.pick(cluster.brokers)
+        )
         node.kill()
-        let suffix = faultCount % 2 == 0 ? "/leader-epoch-checkpoint" : ".snapshot"
+        let suffix = cluster.pick(["/leader-epoch-checkpoint", ".snapshot"])
         for path in tiered.paths(of: partition, on: node, endingIn: suffix) {
             node.disk.remove(path)
         }

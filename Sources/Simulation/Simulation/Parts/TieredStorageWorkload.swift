@@ -3,19 +3,17 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The tiered storage simulation for one seed. Three topics with small segments are tiered. Meanwhile, brokers fail,
-/// replicas are reassigned, and the object store becomes slow, returns errors or is unavailable. Consumers repeatedly
-/// read from the bucket. Three of every seven seeds also have an unclean election.
+/// The part of a swarm run that tiers three topics with small segments. The object store becomes slow, returns errors or
+/// is unavailable, and consumers repeatedly read from the bucket.
 ///
 /// After the faults, every retained record must be readable. Then, while a broker is down, the topics are deleted or
 /// have tiered storage disabled, and their objects must disappear.
-public final class TieredStorageScenario {
-    private static let faultTime = Duration.seconds(12)
+final class TieredStorageWorkload: SwarmPart {
     private static let retentionBytes = 8 << 10
     static let ownerKey = "martlet-cluster-id"
 
     let tiered: TieredCluster
-    private let uncleanElection: TieredCluster.UncleanElection?
+    let selection: SwarmSelection
     /// A topic that retains all records, unless a client deletes them.
     let orders: Workload
     /// A topic with `retention.bytes`.
@@ -26,20 +24,11 @@ public final class TieredStorageScenario {
     private var readers: [Identifier: SimulatedConsumer] = [:]
     /// The objects that are currently corrupt, with their original contents.
     var damagedObjects: [(key: String, content: SharedBytes)] = []
-    var faultCount = 0
 
-    public init(seed: UInt64, recordsTimeline: Bool) {
-        let outage: TieredCluster.UncleanElection = seed % 14 == 5 ? .metadataOutage : .staleListing
-        uncleanElection = [4: .staleReplica, 5: outage, 6: .emptyDisk][seed % 7]
-        // An unclean election needs a controller quorum while only one broker is running, so these seeds use a
-        // dedicated controller.
-        var plan: ClusterSpec =
-            uncleanElection == nil
-            ? .combined(3, brokers: 1) : .separate(controllers: 1, brokers: 4)
-        plan.directoryCount = 2
-        plan.settings = ["follower.fetch.last.tiered.offset.enable=\(seed % 4 == 0)"]
-        tiered = TieredCluster(seed: seed, plan)
-        let cluster = tiered.cluster
+    init(on cluster: SimulatedCluster, _ selection: SwarmSelection) {
+        self.selection = selection
+        tiered = TieredCluster(on: cluster)
+        let seed = cluster.seed
         let settings = TieredCluster.topicSettings(localRetentionBytes: seed % 2 == 0 ? 0 : 2_048)
         orders = Workload(
             on: cluster, topic: "orders", partitionCount: 2, settings: settings,
@@ -51,40 +40,18 @@ public final class TieredStorageScenario {
             allowsRetention: true,
             paddingBytes: 200)
         payments = Workload(on: cluster, topic: "payments", partitionCount: 1, settings: settings)
-        cluster.beginRun(recordsTimeline: recordsTimeline)
+        if isBucketForeign { store[Self.ownerKey] = SharedBytes(utf8: "another-cluster") }
     }
 
-    deinit { cluster.end() }
-
-    public var cluster: SimulatedCluster { tiered.cluster }
+    private var isBucketForeign: Bool { cluster.seed % 5 == 0 }
+    var cluster: SimulatedCluster { tiered.cluster }
     var store: SimulatedObjectStore { tiered.store }
     var invariants: TieredStorageInvariants { tiered.invariants }
     var workloads: [Workload] { [orders, events, payments] }
 
-    var summary: String {
-        "\(cluster.verdict), tiered storage, \(cluster.time.eventCount) events in "
-            + "\(cluster.timeline.elapsed) s, \(faultCount) faults, \(invariants.uploadCount) uploads, "
-            + "\(tiered.remoteReadCount) remote records read, "
-            + "trace \(String(cluster.time.trace.hash, radix: 16))"
-    }
+    var usedFeatures: [Feature] { tiered.remoteReadCount > 0 ? [.tiering] : [] }
 
-    /// Runs the simulation until it completes or an invariant is violated.
-    public func execute() {
-        let isBucketForeign = cluster.seed % 5 == 0
-        if isBucketForeign { store[Self.ownerKey] = SharedBytes(utf8: "another-cluster") }
-        cluster.runScenario(
-            orders, faultTime: Self.faultTime, faultIntervals: 100...900,
-            begin: {
-                startWorkloads()
-                if isBucketForeign { takeOverBucket() }
-                if let uncleanElection { electUncleanly(uncleanElection) }
-            }, injectFault: injectFault, recover: recover)
-    }
-
-    private func startWorkloads() {
-        guard events.createTopic(), payments.createTopic() else {
-            return cluster.checker.report(.clusterRecovers, "the topics were not created in time")
-        }
+    func start() {
         for workload in workloads {
             tiered.watch(workload, retentionBytes: workload === events ? Self.retentionBytes : nil)
         }
@@ -95,12 +62,13 @@ public final class TieredStorageScenario {
                 id: id, payments, transactionLength: .milliseconds(length))
         }
         for producer in producers { producer.start() }
-        cluster.time.advance(.seconds(2))
+        if isBucketForeign { takeOverBucket() }
     }
 
     /// Checks that the brokers have not written to a bucket that another cluster owns. Then removes the owner object,
     /// so that this cluster can claim the bucket.
     private func takeOverBucket() {
+        cluster.time.advance(.seconds(2))
         if store.keys != [Self.ownerKey] {
             cluster.checker.report(
                 .foreignBucketsAreUntouched, "the bucket has \(store.keys.prefix(2))")
@@ -108,21 +76,17 @@ public final class TieredStorageScenario {
         store[Self.ownerKey] = nil
     }
 
-    /// Injects some faults, lets the cluster recover, and then elects a stale replica of a topic without transactions.
-    private func electUncleanly(_ kind: TieredCluster.UncleanElection) {
-        for _ in 0..<cluster.randomInt(0...8) {
-            cluster.time.advance(.milliseconds(cluster.randomInt(100...900)))
-            injectFault()
-        }
-        healEverything()
-        let workload = pick([orders, orders, events])
+    /// Elects a stale replica of a topic without transactions. The cluster must be healthy.
+    func electUncleanly() {
+        let workload = cluster.pick([orders, orders, events])
         readers.removeValue(forKey: workload.topic)?.close()
-        tiered.waitUntil("the admin operations have ended") { orders.admin.isIdle }
-        // Wait, because the checker sees only after a delay that a killed broker has left the ISR.
-        cluster.time.advance(.seconds(1))
-        guard tiered.waitUntilHealthy() else { return }
-        if cluster.randomInt(0...2) == 0 { degradeStore() }
-        tiered.electUncleanly(kind, in: pick(workload.partitions), of: workload)
+        guard cluster.waitUntil("the admin operations have ended", { orders.admin.isIdle }) else {
+            return
+        }
+        if cluster.isChosen(oneIn: 3) { degradeStore() }
+        tiered.electUncleanly(
+            cluster.pick(TieredCluster.UncleanElection.allCases),
+            in: cluster.pick(workload.partitions), of: workload)
     }
 
     /// Closes the topic's current consumer, and starts a new consumer at the earliest offset. The topic must have no
@@ -136,23 +100,20 @@ public final class TieredStorageScenario {
 
     // MARK: Verification
 
-    private func recover() {
-        healEverything()
+    func stop() {
         for workload in workloads { workload.stopSending() }
         for producer in producers { producer.finish() }
-        guard tiered.waitUntilHealthy(),
-            tiered.expect(
-                .clusterRecovers, "a producer did not finish",
-                { [self] in
-                    workloads.allSatisfy(\.isIdle) && producers.allSatisfy(\.isDone)
-                }),
-            tiered.expect(
-                .clusterRecovers, "a replica keeps its uploaded segments",
-                { [self] in orders.partitions.allSatisfy { hasAppliedLocalRetention($0) } })
+    }
+
+    func isDone() -> Bool { workloads.allSatisfy(\.isIdle) && producers.allSatisfy(\.isDone) }
+
+    func verify() {
+        let isUploaded = cluster.expect(.clusterRecovers, "a replica keeps its uploaded segments") {
+            orders.partitions.allSatisfy { hasAppliedLocalRetention($0) }
+        }
+        guard isUploaded, !selection.has(.undelete) || deleteAndUndelete(orders), verifyRecords()
         else { return }
-        if cluster.seed % 3 == 0, !deleteAndUndelete(orders) { return }
-        guard verifyRecords(), verifyExpiredObjectsAreGone() else { return }
-        removeTopics()
+        verifyExpiredObjectsAreGone()
     }
 
     /// Returns true if local retention has deleted segments of an idle partition. If the limit is zero, no replica may
@@ -170,22 +131,22 @@ public final class TieredStorageScenario {
         for reader in readers.sorted(by: { $0.key < $1.key }) { reader.value.close() }
         workload.admin.deleteTopic(workload.topic)
         guard
-            tiered.expect(.clusterRecovers, "the topic was not deleted", { workload.admin.isIdle })
+            cluster.expect(.clusterRecovers, "the topic was not deleted", { workload.admin.isIdle })
         else {
             return false
         }
         cluster.time.advance(.seconds(2))
         workload.admin.undeleteTopic(id)
-        return tiered.expect(.clusterRecovers, "the topic was not undeleted") { [cluster] in
+        return cluster.expect(.clusterRecovers, "the topic was not undeleted") { [cluster] in
             cluster.nodes.allSatisfy { $0.metadata?.topic(id) != nil }
-        } && tiered.waitUntilHealthy()
+        } && cluster.waitUntilHealthy()
     }
 
     private func verifyRecords() -> Bool {
         let (committed, transactions) = (tiered.readCommitted(payments), tiered.transactions)
         let plain = [orders, events].map { (workload: $0, reader: readFromStart($0)) }
         guard
-            tiered.expect(
+            cluster.expect(
                 .clusterRecovers, "some retained records could not be read",
                 { [transactions] in
                     transactions.isAllRead
@@ -199,14 +160,14 @@ public final class TieredStorageScenario {
         return !cluster.time.isHalted
     }
 
-    private func verifyExpiredObjectsAreGone() -> Bool {
+    private func verifyExpiredObjectsAreGone() {
         // The current leader's log start offset may be lower than a former leader's, so this check uses the first
         // offset that the consumer received.
         var starts: [TopicPartition: Offset] = [:]
         for reader in readers.values {
             starts.merge(reader.records.compactMapValues(\.first?.offset)) { first, _ in first }
         }
-        return tiered.expect(
+        cluster.expect(
             .noObjectsLeak, "\(invariants.leak(below: starts) ?? "") was not removed"
         ) {
             [invariants, starts] in invariants.leak(below: starts) == nil
@@ -215,7 +176,9 @@ public final class TieredStorageScenario {
 
     /// Deletes two topics while the leader of one of their partitions is down, and disables tiered storage for the
     /// third topic.
-    private func removeTopics() {
+    func finish() {
+        orders.admin.configureCluster("deleted.topic.retention.ms", "2000")
+        guard cluster.waitUntil("a config has changed", { orders.admin.isIdle }) else { return }
         for workload in workloads { invariants.release(workload.topic) }
         if let leader = cluster.checker.leadership(of: orders.partitions[0]) {
             cluster[Int(leader.node.rawValue)].kill()
@@ -224,11 +187,11 @@ public final class TieredStorageScenario {
         orders.admin.deleteTopic(payments.topic)
         events.admin.configure(events.topic, "remote.log.delete.on.disable", "true")
         guard
-            tiered.expect(
+            cluster.expect(
                 .clusterRecovers, "a config was not changed", { [events] in events.admin.isIdle })
         else { return }
         events.admin.configure(events.topic, "remote.storage.enable", "false")
-        tiered.expect(.noObjectsLeak, "\(invariants.leak() ?? "") was not removed") {
+        cluster.expect(.noObjectsLeak, "\(invariants.leak() ?? "") was not removed") {
             [invariants] in
             invariants.leak() == nil
         }

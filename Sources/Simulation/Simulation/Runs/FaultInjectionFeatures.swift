@@ -54,6 +54,16 @@ struct FaultInjectionFeatures {
         failsCheckpoints = random.nextInt(2) > 0
     }
 
+    /// The enabled faults among those that `FaultInjector` does not always inject.
+    var faults: Set<Fault> {
+        let choices: [(Bool, Fault)] = [
+            (true, .diskReplacement), (lacksDescriptors, .descriptorShortage),
+            (failsCheckpoints, .checkpointFailure), (targetsISRChanges, .isrExpansionFailure),
+            (losesPowerAfterTruncation, .powerLossAfterTruncation),
+        ]
+        return Set(choices.filter(\.0).map(\.1))
+    }
+
     /// The `server.properties` lines that the enabled features require.
     var settings: [String] {
         (flipsBits ? ["log.scrub.interval.ms=2000"] : [])

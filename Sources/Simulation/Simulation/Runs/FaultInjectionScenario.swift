@@ -83,7 +83,7 @@ public final class FaultInjectionScenario {
         faultInjector = FaultInjector(
             of: cluster, durablePartitions: workloads[..<2].flatMap(\.partitions),
             corruptiblePartitions: features.flipsBits ? workloads[..<2].flatMap(\.partitions) : [],
-            features)
+            faults: features.faults)
         adminWorkload = AdminWorkload(
             on: cluster, tunable: "guesses", guarded: Array(workloads[..<2]),
             trimmed: retentionWorkload,
@@ -97,12 +97,7 @@ public final class FaultInjectionScenario {
             workloads.first { $0.topic == topicPartition.topic }?.readAgain()
         }
         voterChangeWorkload = changesVoters ? VoterChangeWorkload(on: cluster) : nil
-        if let voterChangeWorkload {
-            // One voter may be removed, and a delayed request may remove a second one.
-            cluster.checker.setVoterCount(plan.controllers.count - 2)
-            faultInjector.mayReplaceVoterDisk = { voterChangeWorkload.areAllControllersVoters }
-            faultInjector.onLeaderIsolated = { voterChangeWorkload.leaderCutOff($0) }
-        }
+        faultInjector.coordinate(with: voterChangeWorkload)
         probe = LeaderEpochProbe(on: cluster.makeClient()) { [checker = cluster.checker] in
             checker.report(.epochsAreFenced, $0)
         }
@@ -298,10 +293,10 @@ public final class FaultInjectionScenario {
         let decisionTime = cluster.time.now + Self.leaderlessWaitMax
         _ = cluster.time.advance(atMost: Self.recoveryTimeout) {
             cluster.checker.unhealthyReason == nil
-                || cluster.time.now > decisionTime && needsUncleanElection
+                || cluster.time.now > decisionTime && faultInjector.needsUncleanElection
         }
         let isHealthy = cluster.checker.unhealthyReason == nil
-        guard isHealthy || !needsUncleanElection else { return }
+        guard isHealthy || !faultInjector.needsUncleanElection else { return }
         guard expect(isHealthy, cluster.checker.unhealthyReason ?? "") else { return }
         guard isRepaired() else { return }
         for workload in workloads { workload.stopSending() }
@@ -328,12 +323,6 @@ public final class FaultInjectionScenario {
             cluster.time.advance(.milliseconds(500))
         }
         return !cluster.time.isHalted
-    }
-
-    /// True if a disk replacement destroyed the last in-sync replica of a partition that has no other eligible leader.
-    /// The controller then waits for an operator to choose a leader.
-    private var needsUncleanElection: Bool {
-        faultInjector.replaced.map { cluster.checker.lacksLeader(since: $0) } ?? false
     }
 
     private func expect(_ holds: Bool, _ otherwise: String) -> Bool {

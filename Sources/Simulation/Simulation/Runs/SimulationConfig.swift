@@ -7,19 +7,19 @@ public struct SimulationConfig: Equatable, Sendable {
 
     /// Creates the parameters of a simulation run for `seed`.
     ///
-    /// - Parameter kind: The kind of run, or nil to derive it from the seed.
+    /// - Parameter kind: The kind of run, or nil for a swarm run.
     public init(
         _ seed: UInt64, _ kind: SimulationKind? = nil, _ size: FaultInjectionScenario.Size = .init()
     ) {
         self.seed = seed
-        self.kind = kind ?? SimulationKind(of: seed)
+        self.kind = kind ?? .swarm
         self.size = size
     }
 
     /// The command-line arguments that reproduce this simulation.
     public var arguments: [String] {
         var arguments = ["\(seed)"]
-        if kind != SimulationKind(of: seed) { arguments.append(kind.rawValue) }
+        if kind != .swarm { arguments.append(kind.rawValue) }
         if let count = size.nodeCount { arguments += ["--nodes", "\(count)"] }
         if size.faultTime != FaultInjectionScenario.Size().faultTime {
             arguments += ["--seconds", "\(size.faultTime.components.seconds)"]
@@ -32,16 +32,19 @@ public struct SimulationConfig: Equatable, Sendable {
     /// - Parameter recordsTimeline: Whether to record the timeline.
     func makeRun(recordsTimeline: Bool) -> any SimulationRun {
         switch kind {
+        case .swarm: SwarmScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .backup: SwarmScenario(seed: seed, .backup, recordsTimeline: recordsTimeline)
         case .faults: FaultInjectionScenario(seed: seed, size, recordsTimeline: recordsTimeline)
         case .groups: ConsumerGroupScenario(seed: seed, recordsTimeline: recordsTimeline)
-        case .transactions: TransactionScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .transactions:
+            SwarmScenario(seed: seed, .transactions, recordsTimeline: recordsTimeline)
         case .shares: ShareGroupScenario(seed: seed, recordsTimeline: recordsTimeline)
-        case .restores: RestoredDiskScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .restores: SwarmScenario(seed: seed, .restores, recordsTimeline: recordsTimeline)
         case .slow: SlowClusterScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .wipedVoters: WipedVotersScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .balancer: BalancerScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .targeted: TargetedFaultScenario(seed: seed, recordsTimeline: recordsTimeline)
-        case .tiered: TieredStorageScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .tiered: SwarmScenario(seed: seed, .tiered, recordsTimeline: recordsTimeline)
         case .tieredTargeted: TargetedTieringScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .streams: ConsumerGroupScenario(seed: seed, .streams, recordsTimeline: recordsTimeline)
         }

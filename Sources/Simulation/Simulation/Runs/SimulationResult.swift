@@ -12,6 +12,8 @@ public struct SimulationResult {
     /// The violations, the events before them and the command to reproduce them. Empty if the seed passed and no
     /// timeline was requested.
     public let details: String
+    /// The pairs of a feature and a fault that the run has reached. Empty if the run is not a swarm run.
+    public let coverage: SwarmCoverage
 
     /// Runs a seed. The timeline is recorded only on request, so a failing seed is run again to record it.
     public static func of(_ config: SimulationConfig, _ options: SimulatorOptions)
@@ -45,6 +47,6 @@ public struct SimulationResult {
         }
         return SimulationResult(
             seed: config.seed, hasPassed: hasPassed, summary: summary,
-            details: details.joined(separator: "\n"))
+            details: details.joined(separator: "\n"), coverage: run.coverage)
     }
 }

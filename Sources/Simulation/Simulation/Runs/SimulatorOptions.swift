@@ -8,34 +8,39 @@ public struct SimulatorOptions: Equatable, Sendable {
     public var runsTwice = false
     /// If true, execution stops after the first failing seed.
     public var stopsAtFailure = false
+    /// If true, the output lists the pairs of a feature and a fault that the seeds have and have not reached.
+    public var showsCoverage = false
 
     public static let usage = """
-        usage: simulate [SEED | FIRST-LAST | regressions] [--faults | --groups | --transactions |
-                        --shares | --streams | --restores | --slow | --wiped | --balancer | --targeted |
-                        --tiered | --tiered-targeted]
-                        [--timeline] [--twice] [--until-failure] [--nodes N] [--seconds N]
+        usage: simulate [SEED | FIRST-LAST | regressions] [KIND] [--timeline] [--twice] [--coverage]
+                        [--until-failure] [--nodes N] [--seconds N]
 
         Runs the given seeds (default: 1-200) and prints one line for each. `regressions` selects
         the seeds that failed in the past. For a failing seed, the output shows the violated
         invariant, the preceding events and the command to reproduce it. The exit code is then 1.
 
-        By default, five of every eight seeds test general faults, one tests consumer groups, one
-        transactions and one share groups. The first twelve options select one kind for all seeds:
+        By default, each seed chooses a random subset of all features and of all faults (--swarm).
+        These kinds choose among fewer features and faults:
+
+        --transactions   transactional producers that commit and abort
+        --restores   nodes return from old snapshots or have duplicate IDs, and topics are undeleted
+        --tiered     tiered storage with an object store that is slow, fails and is down
+        --backup     a backup, of which every point is restored
+
+        These kinds have their own scenarios:
 
         --faults     producers, standalone consumers and admin operations under all faults
         --groups     consumer groups
-        --transactions   transactional producers that commit and abort
         --shares     share groups
         --streams    streams groups
-        --restores   nodes return from old snapshots or have duplicate IDs, and topics are undeleted
         --slow       all disks or all links are slow at once, and the cluster must stay available
         --wiped      a majority of the voters is wiped and formatted again
         --balancer   self-balancing while brokers join and die and controllers fail over
         --targeted   scripted sequences of faults that random faults rarely produce
-        --tiered     tiered storage with an object store that is slow, fails and is down
         --tiered-targeted  scripted sequences for the known faults of tiered storage
         --timeline   print every event
         --twice      run each seed twice and check that the traces match
+        --coverage   list the pairs of a feature and a fault that the seeds have reached
         --until-failure  stop after the first failing seed
         --nodes      number of combined nodes, 3 to 9 (default: chosen by the seed)
         --seconds    duration of fault injection in virtual seconds (default: 15)
@@ -60,10 +65,9 @@ public struct SimulatorOptions: Equatable, Sendable {
                     return nil
                 }
                 size.faultTime = .seconds(count)
-            case "--faults", "--groups", "--transactions", "--shares", "--streams", "--slow",
-                "--wiped", "--balancer", "--restores", "--targeted", "--tiered",
-                "--tiered-targeted":
+            case _ where SimulationKind(rawValue: argument) != nil:
                 kind = SimulationKind(rawValue: argument)
+            case "--coverage": showsCoverage = true
             case "--until-failure": stopsAtFailure = true
             case "regressions": wantsRegressions = true
             default:

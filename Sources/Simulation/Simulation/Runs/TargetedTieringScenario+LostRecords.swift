@@ -20,7 +20,7 @@ extension TargetedTieringScenario {
         }
         let (records, deletedKey) = (values(of: source), cluster.checker.key(of: source))
         restartWithEmptyMetadataTopic()
-        tiered.waitUntil("the metadata topic is recreated") {
+        cluster.waitUntil("the metadata topic is recreated") {
             cluster.checker.key(of: source) != deletedKey && !tiered.inSync(source).isEmpty
         }
         produce(records.dropLast(), to: source)
@@ -42,7 +42,7 @@ extension TargetedTieringScenario {
             // The outsider is a replica of the metadata topic, and the last replica is not.
             outsider.kill()
             if pauses { replicas.last?.pause() } else { replicas.last?.kill() }
-            tiered.waitUntil("the stopped brokers have left the ISRs") {
+            cluster.waitUntil("the stopped brokers have left the ISRs") {
                 (metadataPartitions + [partition]).allSatisfy { tiered.inSync($0).count == 2 }
             }
             if delaysWithdrawal { configure(metadataTopic, "min.insync.replicas", "3") }
@@ -58,12 +58,12 @@ extension TargetedTieringScenario {
             configure(workload.topic, "remote.log.delete.on.disable", "false")
             configure(workload.topic, "local.retention.bytes", "0")
             if pauses { replicas.last?.resume() } else { replicas.last?.start() }
-            tiered.waitUntil("the stopped replica has joined the ISR") { inSync.count == 3 }
+            cluster.waitUntil("the stopped replica has joined the ISR") { inSync.count == 3 }
             advance(milliseconds: 1_000...1_500)
             require(
                 metadataRecordCount == count + (delaysWithdrawal ? 0 : 1), .clusterRecovers,
                 "the intended append to the metadata topic was not delayed")
-            tiered.waitUntilHealthy()
+            cluster.waitUntilHealthy()
             advance(milliseconds: 2_000...3_000)
             configure(metadataTopic, "min.insync.replicas", "2")
         }
@@ -77,7 +77,7 @@ extension TargetedTieringScenario {
         configure(workload.topic, "local.retention.bytes", "-2")
         let uploadCount = tiered.invariants.uploadCount
         startProducer()
-        tiered.waitUntil("segments are uploaded") {
+        cluster.waitUntil("segments are uploaded") {
             tiered.invariants.uploadCount > uploadCount + 2
         }
         stopProducers()
@@ -90,12 +90,12 @@ extension TargetedTieringScenario {
         let (replicas, outsider) = moveReplicasOffOneBroker()
         waitUntilAllIsRemote()
         for node in replicas { node.kill() }
-        tiered.waitUntil("the partition has no leader") { inSync.isEmpty }
+        cluster.waitUntil("the partition has no leader") { inSync.isEmpty }
         // The controller requires the confirmation, but no replica is running while the confirmation is set.
         configure(workload.topic, "remote.log.delete.on.disable", "true", through: outsider)
         configure(workload.topic, "remote.storage.enable", "false", through: outsider)
         configure(workload.topic, "remote.log.delete.on.disable", "false", through: outsider)
-        tiered.waitUntilHealthy()
+        cluster.waitUntilHealthy()
         startProducer()
         advance(milliseconds: 3_000...4_000)
         configure(workload.topic, "remote.storage.enable", "true")
@@ -106,15 +106,15 @@ extension TargetedTieringScenario {
     /// commit of the same transactional ID must not commit the aborted record (decision 0297).
     func loseAbortMarker() {
         let recordEnd = abandonTransaction(length: .minutes(10))
-        tiered.waitUntil("the transaction has timed out, and its record is only in the bucket") {
+        cluster.waitUntil("the transaction has timed out, and its record is only in the bucket") {
             tiered.localStart(of: partition) >= recordEnd
         }
         advance(milliseconds: 1_000...1_500)
         guard let elected = inSync.first else { return }
         elected.replaceDisk()
-        tiered.waitUntil("the emptied replica has left the ISR") { inSync.count == 2 }
+        cluster.waitUntil("the emptied replica has left the ISR") { inSync.count == 2 }
         tiered.elect(elected, .emptyDisk, in: partition, of: workload)
-        tiered.waitUntilHealthy()
+        cluster.waitUntilHealthy()
         let successor = tiered.makeTransactionalProducer(
             id: 0, incarnation: 1, workload, transactionLength: nil)
         successor.start()
@@ -131,7 +131,7 @@ extension TargetedTieringScenario {
         let metadataReplicas = (replicas.prefix(2) + [outsider]).map(\.id)
         workload.admin.assign(replicas.map(\.id), to: partition)
         for each in metadataPartitions { workload.admin.assign(metadataReplicas, to: each) }
-        tiered.waitUntil("the partitions are reassigned") {
+        cluster.waitUntil("the partitions are reassigned") {
             inSync.map(\.id).sorted() == replicas.map(\.id)
                 && metadataPartitions.allSatisfy {
                     cluster.checker.inSync($0).sorted() == metadataReplicas.sorted()
@@ -145,7 +145,7 @@ extension TargetedTieringScenario {
         _ topic: Identifier, _ name: String, _ value: String, through node: SimulatedNode? = nil
     ) {
         workload.admin.configure(topic, name, value, through: node?.id)
-        tiered.waitUntil("\(name) is changed") { workload.admin.isIdle }
+        cluster.waitUntil("\(name) is changed") { workload.admin.isIdle }
     }
 
     /// The number of committed records in the metadata topic.
@@ -193,6 +193,6 @@ extension TargetedTieringScenario {
         workload.admin.perform("restore \(partition)", request, to: .node(leader.id)) {
             $0.responses.first?.partitionResponses.first?.errorCode ?? .unknownServerError
         }
-        tiered.waitUntil("the records are restored") { workload.admin.isIdle }
+        cluster.waitUntil("the records are restored") { workload.admin.isIdle }
     }
 }

@@ -42,7 +42,7 @@ extension TargetedTieringScenario {
         // Produce slowly, so that retention rarely deletes both segments in the same pass.
         stopProducers()
         startProducer(every: .milliseconds(200))
-        tiered.waitUntil("retention has passed the overlap") {
+        cluster.waitUntil("retention has passed the overlap") {
             let reader = tiered.readFromStart(workload)
             advance(milliseconds: 200...400)
             reader.close()
@@ -81,10 +81,10 @@ extension TargetedTieringScenario {
             if isTrigger(key, content == nil) { leader.take()?.kill() }
         }
         store.outage = nil
-        tiered.waitUntil("the leader is killed") { leader == nil }
+        cluster.waitUntil("the leader is killed") { leader == nil }
         store.onChange = checkChange
         advance(milliseconds: 0...1_000)
-        tiered.waitUntilHealthy()
+        cluster.waitUntilHealthy()
     }
 
     /// Moves the log start offset into a sealed segment that is not uploaded yet (Redpanda issue 26052).
@@ -117,7 +117,7 @@ extension TargetedTieringScenario {
         let metadataBroker = replicas.remove(at: cluster.randomInt(0...3))
         workload.admin.assign(replicas.map(\.id), to: partition)
         for each in metadataPartitions { workload.admin.assign([metadataBroker.id], to: each) }
-        tiered.waitUntil("the partitions are reassigned") {
+        cluster.waitUntil("the partitions are reassigned") {
             inSync.map(\.id).sorted() == replicas.map(\.id)
                 && metadataPartitions.allSatisfy {
                     cluster.checker.inSync($0) == [metadataBroker.id]
@@ -127,9 +127,9 @@ extension TargetedTieringScenario {
         metadataBroker.kill()
         for node in inSync {
             node.kill()
-            tiered.waitUntil("the killed broker has left the ISR") { inSync.count == 1 }
+            cluster.waitUntil("the killed broker has left the ISR") { inSync.count == 1 }
             node.start()
-            tiered.waitUntil("the restarted broker has joined the ISR") { inSync.count == 2 }
+            cluster.waitUntil("the restarted broker has joined the ISR") { inSync.count == 2 }
         }
         stopProducers()
         startProducer(every: .milliseconds(500))
@@ -141,7 +141,7 @@ extension TargetedTieringScenario {
             inSync.count == 2 && reader.records.isEmpty, .clusterRecovers,
             "a follower or a consumer has advanced without the metadata topic")
         metadataBroker.start()
-        tiered.waitUntil("the waiting consumer continues") { reader.hasReached(workload.history) }
+        cluster.waitUntil("the waiting consumer continues") { reader.hasReached(workload.history) }
         reader.close()
         verifyRecords()
     }
@@ -155,7 +155,7 @@ extension TargetedTieringScenario {
         let uploadCount = tiered.invariants.uploadCount
         let reader = tiered.readFromStart(workload)
         startProducer()
-        tiered.waitUntil("several segments are written") { committedEnd > lostEnd + 30 }
+        cluster.waitUntil("several segments are written") { committedEnd > lostEnd + 30 }
         advance(milliseconds: 1_000...2_000)
         require(
             tiered.invariants.uploadCount == uploadCount
@@ -170,9 +170,9 @@ extension TargetedTieringScenario {
     func restartWithEmptyMetadataTopic() {
         let admin = workload.admin
         admin.configure(.remoteLogMetadataTopic, "deletion.protection.enable", "false")
-        tiered.waitUntil("the protection is disabled") { admin.isIdle }
+        cluster.waitUntil("the protection is disabled") { admin.isIdle }
         admin.deleteTopic(.remoteLogMetadataTopic)
-        tiered.waitUntil("the metadata topic is deleted") { admin.isIdle }
+        cluster.waitUntil("the metadata topic is deleted") { admin.isIdle }
         restartBrokers { _ in }
     }
 
@@ -182,8 +182,8 @@ extension TargetedTieringScenario {
             node.kill()
             change(node)
         }
-        tiered.waitUntil("the partition has no leader") { inSync.isEmpty }
-        tiered.waitUntilHealthy()
+        cluster.waitUntil("the partition has no leader") { inSync.isEmpty }
+        cluster.waitUntilHealthy()
     }
 
     // MARK: Metrics
@@ -212,7 +212,7 @@ extension TargetedTieringScenario {
     /// Waits until the leader reports each of its local segments as copy lag, and the followers report no lag.
     /// Local retention rolls the active segment of the idle partition, so that segment counts too.
     private func expectLag(hasDeletions: Bool) {
-        tiered.expect(.lagMetricsAreCurrent, "a broker reports a wrong lag") {
+        cluster.expect(.lagMetricsAreCurrent, "a broker reports a wrong lag") {
             tiered.brokers.allSatisfy { node in
                 let isLeader = node === inSync.last
                 let segmentCount = tiered.segmentCount(of: partition, on: node)
@@ -242,7 +242,7 @@ extension TargetedTieringScenario {
         let firstOffset = committedEnd
         let producer = tiered.makeTransactionalProducer(id: 0, workload, transactionLength: nil)
         producer.start()
-        tiered.waitUntil("many transactions are aborted") { tiered.transactions.abortCount >= 20 }
+        cluster.waitUntil("many transactions are aborted") { tiered.transactions.abortCount >= 20 }
         finish(producer)
         // The last transaction consists of one record, followed by the commit marker.
         let lastOffset = committedEnd - 2
@@ -275,7 +275,7 @@ extension TargetedTieringScenario {
         workload.admin.perform("fetch offset \(offset.rawValue)", request, to: .node(leader.id)) {
             $0.responses.first?.partitions.first?.errorCode ?? .unknownServerError
         }
-        tiered.waitUntil("the fetch has ended") { workload.admin.isIdle }
+        cluster.waitUntil("the fetch has ended") { workload.admin.isIdle }
         return segments.count
     }
 
@@ -288,7 +288,7 @@ extension TargetedTieringScenario {
             id: 0, incarnation: 1, workload, transactionLength: nil)
         successor.start()
         finish(successor)
-        tiered.waitUntil("the aborted record is only in the bucket") {
+        cluster.waitUntil("the aborted record is only in the bucket") {
             tiered.localStart(of: partition) >= recordEnd
         }
         advance(milliseconds: 1_000...1_500)
@@ -307,7 +307,7 @@ extension TargetedTieringScenario {
     func abandonTransaction(length: Duration) -> Offset {
         let crashed = tiered.makeTransactionalProducer(id: 0, workload, transactionLength: length)
         crashed.start()
-        tiered.waitUntil("the transaction has begun") {
+        cluster.waitUntil("the transaction has begun") {
             inSync.last.map { cluster.checker.values(of: partition, on: $0.id) }?
                 .contains { $0.hasPrefix("t0/") } == true
         }
@@ -322,13 +322,13 @@ extension TargetedTieringScenario {
     /// replicated.
     func finish(_ producer: SimulatedTransactionalProducer) {
         producer.finish()
-        tiered.waitUntil("the last transaction is committed") { producer.isDone }
+        cluster.waitUntil("the last transaction is committed") { producer.isDone }
         advance(milliseconds: 200...300)
     }
 
     func verifyTransactions() {
         let reader = tiered.readCommitted(workload)
-        guard tiered.waitUntil("all transactions are read", { tiered.transactions.isAllRead })
+        guard cluster.waitUntil("all transactions are read", { tiered.transactions.isAllRead })
         else {
             return
         }

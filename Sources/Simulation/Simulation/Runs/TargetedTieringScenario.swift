@@ -83,10 +83,10 @@ final class TargetedTieringScenario {
             workload, retentionBytes: sequence == .overlappingSegments ? Self.retentionBytes : nil)
         startProducer()
         advance(milliseconds: 500...1_000)
-        tiered.waitUntil("a segment is only in the bucket") {
+        cluster.waitUntil("a segment is only in the bucket") {
             tiered.localStart(of: partition) > .zero
         }
-        guard tiered.waitUntilHealthy() else { return }
+        guard cluster.waitUntilHealthy() else { return }
         if sequence != .unavailableMetadata { checkMetadataTopic() }
         switch sequence {
         case .staleLeader: electUncleanly(.staleReplica)
@@ -133,16 +133,16 @@ final class TargetedTieringScenario {
 
     func stopProducers() {
         workload.stopSending()
-        tiered.waitUntil("all records are acknowledged") { workload.isIdle }
+        cluster.waitUntil("all records are acknowledged") { workload.isIdle }
     }
 
     /// Makes a follower the leader.
     func changeLeader() {
         let replicas = inSync
         workload.admin.assign(replicas.map(\.id), to: partition)
-        tiered.waitUntil("the replicas are reordered") { workload.admin.isIdle }
+        cluster.waitUntil("the replicas are reordered") { workload.admin.isIdle }
         workload.admin.electPreferredLeaders()
-        tiered.waitUntil("another replica leads") {
+        cluster.waitUntil("another replica leads") {
             cluster.checker.leadership(of: partition)?.node == replicas.first?.id
         }
     }
@@ -155,14 +155,14 @@ final class TargetedTieringScenario {
         workload.admin.deleteRecords(of: partition, upTo: offset, on: leader.id) {
             isDeleted = true
         }
-        tiered.waitUntil("the records are deleted") { isDeleted }
+        cluster.waitUntil("the records are deleted") { isDeleted }
     }
 
     /// Stops the producers, and waits until every replica has only an empty local segment.
     func waitUntilAllIsRemote() {
         stopProducers()
-        tiered.waitUntilHealthy()
-        tiered.waitUntil("all records are only in the bucket") {
+        cluster.waitUntilHealthy()
+        cluster.waitUntil("all records are only in the bucket") {
             tiered.localStart(of: partition) == committedEnd
                 && tiered.isOnlyRemote(partition)
         }
@@ -172,7 +172,7 @@ final class TargetedTieringScenario {
     func verifyRecords() {
         waitUntilAllIsRemote()
         let reader = tiered.readFromStart(workload)
-        guard tiered.waitUntil("all records are read", { reader.hasReached(workload.history) })
+        guard cluster.waitUntil("all records are read", { reader.hasReached(workload.history) })
         else { return }
         tiered.verify(workload, against: reader)
         reader.close()
@@ -182,7 +182,7 @@ final class TargetedTieringScenario {
     func verifyNoObjectsLeak() {
         let invariants = tiered.invariants
         let starts = [partition: invariants.remoteOffsets(of: partition).lowerBound]
-        tiered.expect(.noObjectsLeak, "\(invariants.leak(below: starts) ?? "") was not removed") {
+        cluster.expect(.noObjectsLeak, "\(invariants.leak(below: starts) ?? "") was not removed") {
             invariants.leak(below: starts) == nil
         }
     }

@@ -4,6 +4,7 @@ internal import LogStorage
 internal import Metadata
 package import Model
 package import Ports
+internal import QuorumRecovery
 internal import Records
 package import ToolKit
 internal import Wire

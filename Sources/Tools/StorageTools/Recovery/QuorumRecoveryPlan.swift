@@ -6,6 +6,7 @@ internal import LogStorage
 internal import Metadata
 internal import Model
 internal import Ports
+internal import QuorumRecovery
 internal import TextFormats
 internal import ToolKit
 
@@ -65,9 +66,13 @@ struct QuorumRecoveryPlan {
         let end = OffsetAndEpoch(
             offset: max(source.position.offset, own.position.offset),
             epoch: LeaderEpoch(terms.max() ?? 0))
-        return try RecoveredMetadata(
-            from: source.image, end: end, lostBrokers: lostBrokers, survivor: node.nodeID,
-            formerVoters: Set(formerVoters.map(\.id)), probedBrokers: brokerPositions.brokers)
+        do {
+            return try RecoveredMetadata(
+                from: source.image, end: end, lostBrokers: lostBrokers, survivor: node.nodeID,
+                formerVoters: Set(formerVoters.map(\.id)), probedBrokers: brokerPositions.brokers)
+        } catch {
+            throw .failed(error.description)
+        }
     }
 
     /// Throws if a running broker has applied metadata that the source lacks.

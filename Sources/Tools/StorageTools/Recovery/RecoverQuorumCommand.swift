@@ -7,6 +7,7 @@ internal import Metadata
 internal import Model
 internal import Platform
 internal import Ports
+internal import QuorumRecovery
 internal import ToolKit
 
 /// The `storage recover-quorum` command, which makes a stopped node the only voter of its cluster after a majority of
@@ -65,11 +66,11 @@ struct RecoverQuorumCommand {
     private func makePlan() async throws(ToolFailure) -> QuorumRecoveryPlan {
         var directories = try RecoveryDirectories(
             of: node, expectedClusterID: arguments.value("cluster-id"), on: host.fileSystem)
-        let own = try StoredMetadata(in: node.metadataDirectory, on: host.fileSystem)
+        let own = try storedMetadata(in: node.metadataDirectory)
         var (sourcePath, source) = (node.metadataDirectory, own)
         if let path = arguments.value("from") {
             try directories.addSource(path)
-            (sourcePath, source) = (path, try StoredMetadata(in: path, on: host.fileSystem))
+            (sourcePath, source) = (path, try storedMetadata(in: path))
         }
         guard source.image.level(of: FeatureName.metadataVersion) > 0 else {
             throw .failed(
@@ -83,13 +84,21 @@ struct RecoverQuorumCommand {
             )
         }
         if !arguments.has("allow-data-loss") {
-            try source.checkComplete(in: sourcePath, on: host.fileSystem)
+            do { try source.checkComplete(in: sourcePath, on: host.fileSystem) } catch {
+                throw .failed(error.description)
+            }
         }
         let voters = try await probe(QuorumRecoveryPlan.formerVoters(in: source, of: node))
         let positions = try await probeBrokers(in: source.image, clusterID: directories.clusterID)
         return QuorumRecoveryPlan(
             node: node, directories: directories, sourcePath: sourcePath, source: source, own: own,
             formerVoters: voters, brokerPositions: positions)
+    }
+
+    private func storedMetadata(in path: String) throws(ToolFailure) -> StoredMetadata {
+        do { return try StoredMetadata(in: path, on: host.fileSystem) } catch {
+            throw .failed(error.description)
+        }
     }
 
     /// Returns the metadata positions of the other brokers.

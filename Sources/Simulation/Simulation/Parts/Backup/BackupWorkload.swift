@@ -5,21 +5,22 @@ internal import ClientRuntime
 internal import Model
 internal import Ports
 internal import SimulatedIO
-internal import Simulation
 
-/// The simulation that `simulate --backup` runs. The production backup copies a `BankApplication` while brokers, the
-/// backup and the store fail. The production restore then restores every point, and `RestoreChecker` checks it.
-package final class BackupScenario: @unchecked Sendable {
+/// The part of a swarm run in which the production backup copies a `BankApplication` while brokers, the backup and the
+/// store fail. The production restore then restores the points, and `RestoreChecker` checks them.
+final class BackupWorkload: SwarmPart, @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
-    private static let faultCount = 12
+    /// The number of restore points that a run with other features checks, besides the last point.
+    private static let samplesMax = 6
     private static let timeout = Duration.seconds(120)
     private static let restoreDirectory = "/restored"
 
-    /// The first violation, or nil if the seed passed.
-    package private(set) var violation: String?
-    package private(set) var log: [String] = []
     private let cluster: SimulatedCluster
+    private let selection: SwarmSelection
+    /// The factor by which transfers and restore points are less frequent, because the run has other features too.
+    private let slowdown: Int
+    private let admin: SimulatedAdmin
     private let store: SimulatedObjectStore
     private let bank: BankApplication
     private let codec: ObjectCodec
@@ -33,84 +34,80 @@ package final class BackupScenario: @unchecked Sendable {
     /// The logs that the cluster lost when it returned to a snapshot, and the time of that loss.
     private var lostHistory: (logs: [TopicPartition: RestoredLog], end: Timestamp)?
 
-    /// Runs a seed.
-    package init(seed: UInt64) {
-        cluster = SimulatedCluster(
-            seed: seed,
-            settings: [
-                "offsets.topic.num.partitions=2", "transaction.state.log.num.partitions=2",
-                "log.cleaner.backoff.ms=300", "log.cleaner.dedupe.buffer.size=2097152",
-                // Compaction stops at the checkpointed recovery point.
-                "log.flush.offset.checkpoint.interval.ms=300",
-            ])
-        store = SimulatedObjectStore(time: cluster.time, seed: seed)
-        restoreDisk = SimulatedDisk(time: cluster.time, seed: seed)
-        bank = BankApplication(in: cluster)
-        codec = ObjectCodec(key: seed % 2 == 0 ? SharedBytes(Array(1...32)) : nil)
+    /// The transfers that the last restore point must contain.
+    private var requiredTransfers: Set<String> = []
+    private var hasRequestedAccounts = false
+
+    init(on cluster: SimulatedCluster, _ selection: SwarmSelection) {
+        self.cluster = cluster
+        self.selection = selection
+        admin = SimulatedAdmin(on: cluster.makeClient(), timeline: cluster.timeline)
+        store = SimulatedObjectStore(time: cluster.time, seed: ~cluster.seed)
+        restoreDisk = SimulatedDisk(time: cluster.time, seed: cluster.seed)
+        slowdown = selection.features == [.backup] ? 1 : 5
+        bank = BankApplication(in: cluster, pauseMax: 400 * slowdown)
+        codec = ObjectCodec(key: cluster.seed % 2 == 0 ? SharedBytes(Array(1...32)) : nil)
         backupHost = cluster.makeClient()
-        defer { cluster.end() }
-        do {
-            try runWorkload()
-            try checkPoints()
-        } catch {
-            violation = violation ?? "\(error)"
-        }
     }
 
-    private func runWorkload() throws {
-        cluster.start()
-        guard cluster.waitUntilAllServing(within: .seconds(30)) else {
-            throw RestoreChecker.Violation("backupRecovers", "the brokers did not start")
-        }
-        try createTopic(BankApplication.ledger, partitions: BankApplication.partitionCount)
-        try createTopic(BankApplication.audit, partitions: 1)
+    var usedFeatures: [Feature] { points.isEmpty ? [] : [.backup] }
+
+    func start() {
+        createTopic(BankApplication.ledger, partitions: BankApplication.partitionCount)
+        createTopic(BankApplication.audit, partitions: 1)
         let compaction = [
-            "cleanup.policy": "compact", "segment.ms": "300", "min.cleanable.dirty.ratio": "0.01",
+            ("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0.01"),
+            ("segment.ms", "300"),
         ]
-        try createTopic(BankApplication.lastTransfers, partitions: 1, configs: compaction)
+        createTopic(BankApplication.lastTransfers, partitions: 1, settings: compaction)
+        guard cluster.waitUntil("the bank's topics exist", { admin.isIdle }) else { return }
         observeStoreAndDelayRequests()
         bank.start()
         startBackup()
-        for number in 0..<Self.faultCount {
-            if number == Self.faultCount / 2 { try addAccounts() }
-            injectFault()
-            cluster.time.advance(.milliseconds(cluster.randomInt(300...1_500)))
+    }
+
+    private func createTopic(
+        _ name: Identifier, partitions: Int32, settings: [(String, String)] = [],
+        then: @escaping () -> Void = {}
+    ) {
+        // With two replicas, a slow disk delays the markers of some partitions but not of others.
+        admin.createTopic(
+            name, partitionCount: partitions, replicationFactor: 2, settings: settings, then: then)
+    }
+
+    /// Adds accounts in a new topic, once per run.
+    func performRandomOperation() {
+        guard !hasRequestedAccounts, cluster.isChosen(oneIn: 6) else { return }
+        hasRequestedAccounts = true
+        createTopic(BankApplication.lateLedger, partitions: 2) { [bank] in
+            bank.accounts += (0..<2).map { TopicPartition(BankApplication.lateLedger, $0) }
         }
-        if cluster.seed % 3 == 0 { try returnToSnapshot() }
-        heal()
-        (bank.isStopped, idleSince) = (true, cluster.time.wallTime)
-        cluster.time.advance(.seconds(8))
+    }
+
+    func stop() { (bank.isStopped, idleSince) = (true, cluster.time.wallTime) }
+
+    func isDone() -> Bool { admin.isIdle }
+
+    func verify() { if !selection.has(.clusterRestore) { awaitLastPoint() } }
+
+    func finish() { if !selection.has(.clusterRestore) { reportingErrors(checkPoints) } }
+
+    /// Waits for a restore point that follows the acknowledged transfers, and ends the backup.
+    private func awaitLastPoint() {
+        cluster.time.advance(.seconds(1))
+        requiredTransfers = bank.acknowledged
         let end = cluster.time.wallTime
-        guard cluster.time.advance(atMost: Self.timeout, until: { points.last ?? .none > end })
-        else {
-            throw RestoreChecker.Violation(
-                "backupRecovers", "no restore point after all faults were healed")
+        cluster.expect(.backupsAreRestorable, "no restore point after all faults were healed") {
+            points.last ?? .none > end
         }
         for backup in backups { backup.end() }
     }
 
-    private func createTopic(_ name: Identifier, partitions: Int32, configs: [String: String] = [:])
-        throws
-    {
-        // With two replicas, a slow disk delays the markers of some partitions but not of others.
-        let topic = NewTopic(
-            name: name, partitionCount: partitions, replicationFactor: 2,
-            configs: configs.sorted(by: <).map { ConfigSetting($0, $1) })
-        let host = cluster.makeClient()
-        let _: Bool = try wait(on: host.runtime.loop) { then in
-            let admin = LoopAdmin(host.configuration, runtime: host.runtime)
-            admin.createTopic(topic) {
-                admin.close()
-                then($0.mapError { BackupError("backupRecovers: \($0)") })
-            }
-        }
+    private func reportingErrors(_ body: () throws -> Void) {
+        do { try body() } catch { if !cluster.time.isHalted { report("\(error)") } }
     }
 
-    private func addAccounts() throws {
-        healAndWait()
-        try createTopic(BankApplication.lateLedger, partitions: 2)
-        bank.accounts += (0..<2).map { TopicPartition(BankApplication.lateLedger, $0) }
-    }
+    private func report(_ cause: String) { cluster.checker.report(.backupsAreRestorable, cause) }
 
     /// Starts an operation on a loop, and advances the time until it ends.
     private func wait<Value>(
@@ -132,18 +129,18 @@ package final class BackupScenario: @unchecked Sendable {
         let (process, runtime) = cluster.startClientProcess(on: backupHost.host)
         backups.append(process)
         var configuration = BackupConfiguration()
-        configuration.interval = .milliseconds(cluster.randomInt(100...300))
+        configuration.interval = .milliseconds(cluster.randomInt(100...300) * slowdown)
         configuration.objectBytes = cluster.randomInt(200...5_000)
         let location = BackupLocation(store.client(for: process), codec: codec, loop: runtime.loop)
         runtime.loop.post { [self, configuration] in
             BackupService(
-                configuration, topics: TopicSelection { _ in true },
+                configuration, topics: TopicSelection { BankApplication.topics.contains($0) },
                 client: backupHost.configuration,
                 runtime: runtime, location: location, onEvent: receive
             ).run { [self] result in
-                log.append("a backup ends: \(result)")
+                cluster.timeline.add("a backup ends: \(result)")
                 if case .failure(let error) = result, error.kind != .fenced, store.outage == nil {
-                    violation = violation ?? "backupRecovers: \(error)"
+                    report("backupRecovers: \(error)")
                 }
                 process.end()
                 if !backups.contains(where: \.isAlive) { startBackup() }
@@ -157,9 +154,9 @@ package final class BackupScenario: @unchecked Sendable {
             // All restore points of an idle cluster have the same content, so only the first and the last are checked.
             if points.count > 1, points[points.count - 2] > idleSince { points.removeLast() }
             points.append(time)
-            log.append("point \(time.rawValue)")
-        case .retrying(let error): log.append("retry: \(error)")
-        case .notice(let notice): log.append("\(notice)")
+            cluster.timeline.add("point \(time.rawValue)")
+        case .retrying(let error): cluster.timeline.add("retry: \(error)")
+        case .notice(let notice): cluster.timeline.add("\(notice)")
         case .stored, .chainStarted, .chainDeleted: break
         }
     }
@@ -168,11 +165,13 @@ package final class BackupScenario: @unchecked Sendable {
         var written: Set<String> = []
         store.onChange = { [unowned self] key, _ in
             if !written.insert(key).inserted {
-                violation = violation ?? "objectsAreImmutable: \(key) changed"
+                report("objectsAreImmutable: \(key) changed")
             }
         }
         // A delayed request spreads a sweep over time, so that whole transactions can run during the sweep.
-        cluster.network.onRequestSent = { [unowned self] _, connection in
+        let otherObserver = cluster.network.onRequestSent
+        cluster.network.onRequestSent = { [unowned self] bytes, connection in
+            otherObserver?(bytes, connection)
             guard (connection.loop as? SimulatedLoop)?.process.host == backupHost.host,
                 cluster.randomInt(0...11) == 0
             else { return }
@@ -180,36 +179,34 @@ package final class BackupScenario: @unchecked Sendable {
         }
     }
 
-    private func injectFault() {
-        let node = cluster[cluster.randomInt(1...3)]
-        let fault = cluster.randomInt(0...9)
-        log.append("fault \(fault) with node \(node.id.rawValue)")
-        switch fault {
-        case 0:
-            heal()
-            node.kill()
-            cluster.time.advance(.milliseconds(cluster.randomInt(0...2_000)))
-            node.start()
-        case 1:
-            for backup in backups { backup.end() }
-            // While the backup is stopped, compaction can remove records that have not been copied yet.
-            cluster.time.advance(.milliseconds(cluster.randomInt(0...1_500)))
-            startBackup()
-        case 2: startBackup()
-        case 3:
-            (store.faults.failurePercent, store.faults.lostResponsePercent) = (10, 20)
-            store.faults.lateWritePercent = 10
-        case 4:
-            heal()
-            for other in cluster.nodes where other !== node {
-                cluster.cut(from: node, to: other)
-                cluster.cut(from: other, to: node)
-            }
-            cluster.time.advance(.milliseconds(cluster.randomInt(1_000...4_000)))
-            cluster.heal()
-        case 5, 6, 7: node.disk.extraSyncLatency = .milliseconds(cluster.randomInt(5...40))
-        default: heal()
-        }
+    func inject(_ fault: Fault) -> Bool {
+        let actions: [Fault: () -> Void] = [
+            .backupCrash: replaceBackup,
+            .storeErrors: { [store] in
+                (store.faults.failurePercent, store.faults.lostResponsePercent) = (10, 20)
+                store.faults.lateWritePercent = 10
+            },
+            .clusterRestore: { [self] in reportingErrors(checkPointsOfTwoHistories) },
+        ]
+        return actions[fault]?() != nil
+    }
+
+    /// Starts a second backup, either beside the running backup or after killing that backup.
+    private func replaceBackup() {
+        guard cluster.isChosen(oneIn: 2) else { return startBackup() }
+        for backup in backups { backup.end() }
+        // While the backup is stopped, compaction can remove records that have not been copied yet.
+        cluster.time.advance(.milliseconds(cluster.randomInt(0...1_500)))
+        startBackup()
+    }
+
+    private func checkPointsOfTwoHistories() throws {
+        cluster.checker.checkOnly([.backupsAreRestorable])
+        (bank.isStopped, idleSince) = (false, Timestamp(.max))
+        try returnToSnapshot()
+        stop()
+        awaitLastPoint()
+        try checkPoints()
     }
 
     /// Returns all nodes to volume snapshots, after the backup has copied records that the snapshots lack.
@@ -226,7 +223,7 @@ package final class BackupScenario: @unchecked Sendable {
         let start = cluster.time.wallTime + .milliseconds(cluster.randomInt(500...1_500))
         _ = cluster.time.advance(atMost: Self.timeout) { points.last ?? .none > start }
 
-        log.append("all nodes return to their snapshots")
+        cluster.timeline.add("all nodes return to their snapshots")
         bank.kill()
         lostHistory = (try killNodesAndReadLogs(), cluster.time.wallTime)
         for (node, snapshot) in zip(cluster.nodes, snapshots) { node.restoreDisk(from: snapshot) }
@@ -242,25 +239,22 @@ package final class BackupScenario: @unchecked Sendable {
     }
 
     private func healAndWait() {
-        heal()
+        cluster.healAllFaults()
         _ = cluster.waitUntilAllServing(within: Self.timeout)
     }
 
-    private func heal() {
-        cluster.heal()
-        store.faults = SimulatedObjectStore.Faults()
-        for node in cluster.nodes {
-            node.disk.extraSyncLatency = .zero
-            if !node.isRunning { node.start() }
-        }
-    }
+    func heal() { store.faults = SimulatedObjectStore.Faults() }
 
     // MARK: Restores
 
     private func checkPoints() throws {
         let finalLogs = try killNodesAndReadLogs()
         var transfers: Set<String> = []
-        for time in points.sorted() {
+        var times = points.sorted()
+        while slowdown > 1, times.count > Self.samplesMax + 1 {
+            times.remove(at: cluster.randomInt(0...times.count - 2))
+        }
+        for time in times {
             if cluster.randomInt(0...19) == 0 { restoreDisk = restoreDisk.wipe() }
             if cluster.randomInt(0...4) == 0 { try interruptRestore(to: time) }
             let (process, runtime) = cluster.startClientProcess(on: "restore")
@@ -274,14 +268,14 @@ package final class BackupScenario: @unchecked Sendable {
                 restored[name] = try RestoredLog(
                     in: "\(Self.restoreDirectory)/\(name)", on: fileSystem)
             }
-            log.append("checking point \(time.rawValue)")
+            cluster.timeline.add("checking point \(time.rawValue)")
             let history = lostHistory.flatMap { time <= $0.end ? $0.logs : nil } ?? finalLogs
             transfers = try RestoreChecker(history: history, restored: restored, plan: plan).check()
         }
-        if let lost = bank.acknowledged.subtracting(transfers).min() {
+        if let lost = requiredTransfers.subtracting(transfers).min() {
             throw RestoreChecker.Violation("lastPointIsComplete", "the transfer \(lost) is missing")
         }
-        log.append("\(points.count) points, \(transfers.count) transfers")
+        cluster.timeline.add("\(points.count) points, \(transfers.count) transfers")
     }
 
     /// Reads the longest replica of each partition that is not compacted.
@@ -291,10 +285,10 @@ package final class BackupScenario: @unchecked Sendable {
             let fileSystem = SimulatedFileSystem(
                 node.disk, SimulatedProcess(host: "reader", time: cluster.time))
             for name in bank.accounts + [TopicPartition(BankApplication.audit, 0)] {
-                let path = "\(node.directories[0])/\(name)"
-                guard fileSystem.exists(path) else { continue }
-                let log = try RestoredLog(in: path, on: fileSystem)
-                if log.end >= logs[name]?.end ?? .zero { logs[name] = log }
+                for path in node.directories.map({ "\($0)/\(name)" }).filter(fileSystem.exists) {
+                    let log = try RestoredLog(in: path, on: fileSystem)
+                    if log.end >= logs[name]?.end ?? .zero { logs[name] = log }
+                }
             }
             node.kill()
         }

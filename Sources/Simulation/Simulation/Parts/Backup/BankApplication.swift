@@ -4,9 +4,8 @@ internal import Model
 internal import Ports
 internal import Records
 internal import SimulatedIO
-internal import Simulation
 
-/// The workload of `BackupScenario`. Tellers move money between accounts in transactions, and an exactly-once auditor
+/// The workload of `BackupWorkload`. Tellers move money between accounts in transactions, and an exactly-once auditor
 /// copies the committed entries to another topic.
 final class BankApplication: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
@@ -19,6 +18,7 @@ final class BankApplication: @unchecked Sendable {
     static let lastTransfers: Identifier = "last-transfers"
     /// One record `partition:offset` for each committed record of `ledger`.
     static let audit: Identifier = "audit"
+    static let topics = [ledger, lateLedger, lastTransfers, audit]
     static let auditGroup: Identifier = "auditor"
     static let partitionCount: Int32 = 3
     private static let tellerCount = 3
@@ -31,7 +31,13 @@ final class BankApplication: @unchecked Sendable {
     private var hosts: [SimulatedClientHost] = []
     private var transferCount = 0
 
-    init(in cluster: SimulatedCluster) { self.cluster = cluster }
+    /// The longest pause of a teller, in milliseconds.
+    private let pauseMax: Int
+
+    init(in cluster: SimulatedCluster, pauseMax: Int) {
+        self.cluster = cluster
+        self.pauseMax = pauseMax
+    }
 
     func start() {
         for teller in 0..<Self.tellerCount {
@@ -78,7 +84,7 @@ final class BankApplication: @unchecked Sendable {
             }
             guard !isStopped else { return }
             // Half of the transfers start immediately after the previous transfer.
-            after(cluster.randomInt(0...1) == 0 ? 0...0 : 0...400, on: producer.loop) { [self] in
+            after(cluster.randomInt(0...1) == 0 ? 0...0 : 0...pauseMax, on: producer.loop) { [self] in
                 transfer(as: id, with: producer, then: next)
             }
         }

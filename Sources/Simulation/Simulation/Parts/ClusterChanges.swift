@@ -1,0 +1,80 @@
+internal import Metadata
+internal import Model
+internal import SimulatedIO
+
+/// The part of a swarm run in which an operator moves replicas and leaders, and changes topics and voters.
+final class ClusterChanges: SwarmPart {
+    /// The workload that changes the voter set. Nil if the run does not change voters.
+    let voters: VoterChangeWorkload?
+
+    private let cluster: SimulatedCluster
+    private let selection: SwarmSelection
+    private let partitions: [TopicPartition]
+    private let operations: AdminWorkload
+    private let admin: SimulatedAdmin
+    /// The topic without durability guarantees, whose configs change. Nil if the run does not change topics.
+    private let guesses: Workload?
+
+    /// - Parameters:
+    ///   - guarded: The topic whose `min.insync.replicas` changes.
+    ///   - partitions: The partitions that may move.
+    init(
+        on cluster: SimulatedCluster, _ selection: SwarmSelection, guarded: Workload,
+        partitions: [TopicPartition]
+    ) {
+        self.cluster = cluster
+        self.selection = selection
+        self.partitions = partitions
+        operations = AdminWorkload(
+            on: cluster, tunable: "guesses", guarded: [guarded],
+            moving: selection.has(.reassignment) ? partitions : [],
+            movingBetweenDirectories: selection.has(.directoryMoves) ? partitions : [])
+        operations.changesTopics = selection.has(.topicChanges)
+        admin = SimulatedAdmin(on: cluster.makeClient(), timeline: cluster.timeline)
+        guesses =
+            selection.has(.topicChanges)
+            ? Workload(on: cluster, topic: "guesses", partitionCount: 1, isVolatile: true) : nil
+        voters = selection.has(.voterChanges) ? VoterChangeWorkload(on: cluster) : nil
+    }
+
+    var workloads: [Workload] { guesses.map { [$0] } ?? [] }
+
+    func start() {
+        guesses?.start(1, every: .milliseconds(180), kind: cluster.pick([.acksZero, .acksOne]))
+    }
+
+    func performRandomOperation() {
+        operations.performRandomOperation()
+        voters?.performRandomOperation()
+    }
+
+    /// Moves a partition's leadership without a failure, and delays the metadata of the other brokers. Those brokers
+    /// then send their transaction markers to the previous leader.
+    func inject(_ fault: Fault) -> Bool {
+        guard fault == .leaderMove, admin.isIdle else { return false }
+        let partition = cluster.pick(partitions)
+        let inSync = cluster.checker.inSync(partition)
+        guard inSync.count == 3, let next = inSync.first, let leader = inSync.last else {
+            return false
+        }
+        admin.assign(inSync, to: partition) { [self] in
+            let delay = Duration.milliseconds(cluster.randomInt(50...1_500))
+            for late in cluster.brokers where late.id != leader && late.id != next {
+                cluster.delayMetadata(to: late, by: delay)
+            }
+            admin.electPreferredLeaders()
+        }
+        return true
+    }
+
+    func stop() { guesses?.stopSending() }
+
+    func isDone() -> Bool {
+        voters?.finish() != false && operations.isIdle && admin.isIdle && guesses?.isIdle != false
+    }
+
+    var usedFeatures: [Feature] {
+        operations.usedFeatures.sorted { $0.rawValue < $1.rawValue }
+            + (voters?.changeCount ?? 0 > 0 ? [.voterChanges] : [])
+    }
+}

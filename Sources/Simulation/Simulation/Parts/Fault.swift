@@ -1,0 +1,101 @@
+/// A kind of fault that a swarm run may inject. The raw value is the name in the simulator's output.
+enum Fault: String, CaseIterable, Sendable {
+    // Processes and hosts.
+    case kill, controllerKill, shutdown, pause, clockJump
+    case powerLoss, powerLossDuringWrite, powerLossAfterTruncation, clusterPowerLoss
+    /// A broker stays down for longer than the retention of records, tombstones and transaction markers.
+    case longAbsence
+    /// The ISR members of a partition fail one by one, and the last member returns last.
+    case lastReplicaFailure
+    case electionStorm
+    /// A follower or a request fails while the follower joins the ISR.
+    case isrExpansionFailure
+    /// Leadership moves without a failure, while the metadata of another broker is delayed.
+    case leaderMove
+
+    // Networks.
+    case linkCut, isolation, networkPartition, slowLinks, halfOpenConnections, delayedConnection
+
+    // Disks.
+    case diskStall, slowDisk, fullDisk, failedSync, ignoredSync, diskReplacement, directoryFailure
+    /// A bit of a segment flips, or a segment is deleted or shortened.
+    case segmentDamage
+    case checkpointFailure, descriptorShortage
+    /// One broker's disk or link is so slow, and for so long, that the cluster must work around it.
+    case slowBroker
+
+    // Tiered storage and backup.
+    case storeErrors, storeOutage, damagedObjects, lostDerivedFiles, uncleanElection, backupCrash
+    /// All nodes return to volume snapshots while a backup runs.
+    case clusterRestore
+
+    // Operator mistakes and disasters.
+    case restoredBroker, restoredController, duplicateBroker
+    /// Two of three controllers are lost, and the quorum is recovered from the former leader.
+    case quorumRecovery
+    /// The quorum is recovered from a controller that has missed a reassignment.
+    case outdatedQuorumRecovery
+
+    /// The moment at which a run injects a fault.
+    enum Timing {
+        /// At a random step, on top of the other faults.
+        case random
+        /// When the event that the fault waits for happens.
+        case triggered
+        /// At a random step, after the run has healed the other faults. The episode advances the time by itself.
+        case episode
+        /// After the run has verified its records, because the fault loses acknowledged changes.
+        case last
+    }
+
+    var timing: Timing {
+        switch self {
+        case .kill, .controllerKill, .shutdown, .pause, .clockJump, .powerLoss,
+            .powerLossDuringWrite, .clusterPowerLoss, .longAbsence, .lastReplicaFailure,
+            .electionStorm, .leaderMove, .linkCut, .isolation, .networkPartition, .slowLinks,
+            .halfOpenConnections, .delayedConnection, .diskStall, .slowDisk, .fullDisk, .failedSync,
+            .ignoredSync, .diskReplacement, .directoryFailure, .segmentDamage, .descriptorShortage,
+            .storeErrors, .storeOutage, .damagedObjects, .lostDerivedFiles, .backupCrash:
+            .random
+        case .powerLossAfterTruncation, .isrExpansionFailure, .checkpointFailure: .triggered
+        case .slowBroker, .uncleanElection, .restoredBroker, .restoredController, .duplicateBroker,
+            .quorumRecovery:
+            .episode
+        case .clusterRestore, .outdatedQuorumRecovery: .last
+        }
+    }
+
+    /// The features of which the fault needs at least one. Empty if the fault needs no feature.
+    var prerequisites: [Feature] {
+        let table: [Fault: [Feature]] = [
+            .storeErrors: [.tiering, .backup], .storeOutage: [.tiering],
+            .damagedObjects: [.tiering], .lostDerivedFiles: [.tiering],
+            .uncleanElection: [.tiering], .backupCrash: [.backup], .clusterRestore: [.backup],
+        ]
+        return table[self] ?? []
+    }
+
+    /// The faults that destroy a whole replica. They need a second copy of every acknowledged record.
+    private static let replicaLosses: Set<Fault> = [
+        .diskReplacement, .restoredBroker, .uncleanElection,
+    ]
+
+    /// Returns true if Martlet's guarantees do not cover this fault in a cluster that uses `feature`.
+    func conflicts(with feature: Feature) -> Bool {
+        feature == .minISROne && Self.replicaLosses.contains(self)
+            || feature == .voterChanges && self == .restoredController
+    }
+
+    /// Returns true if Martlet's guarantees, or the simulator's checks, do not cover both faults in one run.
+    func conflicts(with other: Fault) -> Bool { excludes(other) || other.excludes(self) }
+
+    private func excludes(_ other: Fault) -> Bool {
+        let losses = Self.replicaLosses.union([.segmentDamage])
+        // The scripted faults cut the power, which a disk that ignores fsync does not survive.
+        let isScripted = other.timing == .episode || other.timing == .last
+        return losses.contains(self) && losses.contains(other)
+            || self == .ignoredSync && (isScripted || Self.replicaLosses.contains(other))
+            || self == .restoredController && other == .diskReplacement
+            || timing == .last && other.timing == .last
+    }
+}

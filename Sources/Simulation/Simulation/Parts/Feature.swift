@@ -1,0 +1,27 @@
+/// A feature that a swarm run may use. The raw value is the name in the simulator's output.
+enum Feature: String, CaseIterable, Sendable {
+    /// Topics are compacted, and their tombstones and transaction markers expire within a second.
+    case compaction
+    /// A topic retains only a few kilobytes.
+    case retention
+    case deleteRecords
+    case transactions
+    case tiering
+    case backup
+    /// A topic is deleted and undeleted.
+    case undelete
+    /// Partitions move between brokers.
+    case reassignment
+    /// Replicas move between the log directories of their broker.
+    case directoryMoves
+    /// Controllers leave and rejoin the voter set.
+    case voterChanges
+    /// `min.insync.replicas` is 1 instead of 2.
+    case minISROne
+    /// Topics are created, deleted and expanded, and their configs change. One topic has `acks=0` and `acks=1` writes.
+    case topicChanges
+    /// Consumers fetch from the replica in their rack (KIP-392).
+    case followerFetching
+    /// Records span several sectors, so a write can be torn inside a record.
+    case largeRecords
+}

@@ -1,0 +1,101 @@
+internal import ClientRuntime
+internal import Metadata
+internal import Model
+internal import SimulatedIO
+
+/// The check that the view of a `read_committed` consumer does not depend on the leader. Each replica leads in turn,
+/// and a new consumer reads every topic from that leader. The cluster must be healthy and idle.
+struct LeaderRotation {
+    /// The records that determine a consumer's state: all records, or the latest value of each key of a compacted log.
+    private struct View {
+        let leader: BrokerID
+        let records: [(offset: Offset, text: String)]
+    }
+
+    let cluster: SimulatedCluster
+    let workloads: [Workload]
+
+    func check() {
+        let admin = SimulatedAdmin(on: cluster.makeClient(), timeline: cluster.timeline)
+        let partitions = workloads.flatMap(\.partitions)
+        // Each list ends with the current leader.
+        var orders = partitions.map { cluster.checker.inSync($0) }
+        var views: [TopicPartition: [View]] = [:]
+        for round in 0..<orders.map(\.count).reduce(0, max) {
+            if round > 0 {
+                orders = orders.map { Array($0.dropFirst() + $0.prefix(1)) }
+                guard elect(Array(zip(partitions, orders)), with: admin) else { return }
+            }
+            guard read(into: &views) else { return }
+        }
+        for workload in workloads {
+            for partition in workload.partitions {
+                compare(views[partition] ?? [], of: partition, workload)
+            }
+        }
+    }
+
+    /// Makes the last broker of each list the leader of its partition.
+    private func elect(_ orders: [(TopicPartition, [BrokerID])], with admin: SimulatedAdmin) -> Bool
+    {
+        for (partition, order) in orders { admin.assign(order.reversed(), to: partition) }
+        return cluster.waitUntil("the next replicas lead") {
+            guard admin.isIdle else { return false }
+            if orders.allSatisfy({ cluster.checker.leadership(of: $0)?.node == $1.last }) {
+                return true
+            }
+            admin.electPreferredLeaders()
+            return false
+        }
+    }
+
+    private func read(into views: inout [TopicPartition: [View]]) -> Bool {
+        let readers = workloads.map { $0.makeReader(isolation: .readCommitted) }
+        for reader in readers { reader.start() }
+        defer { for reader in readers { reader.close() } }
+        for (workload, reader) in zip(workloads, readers) {
+            let hasReachedEnd = cluster.expect(
+                .viewsDoNotDependOnTheLeader,
+                "a read_committed consumer of \(workload.topic) stalls"
+            ) { reader.hasReachedCommittedEnd(cluster.checker) }
+            guard hasReachedEnd else { return false }
+            for partition in workload.partitions {
+                let records = reader.records[partition] ?? []
+                let latest = Set(reader.latestOffsets[partition, default: [:]].values)
+                views[partition, default: []].append(
+                    View(
+                        leader: cluster.checker.leadership(of: partition)?.node ?? .none,
+                        records: records.filter {
+                            !workload.isCompacted || latest.contains($0.offset)
+                        }
+                    ))
+            }
+        }
+        return true
+    }
+
+    private func compare(_ views: [View], of partition: TopicPartition, _ workload: Workload) {
+        // Each replica applies retention by itself. `deletedRecordsStayDeleted` covers DeleteRecords.
+        var start = Offset.zero
+        if workload.history.allowsRetention {
+            start =
+                workload.isCompacted
+                ? cluster.checker.highestStart(of: partition)
+                : views.map { $0.records.first?.offset ?? Offset(.max) }.reduce(.zero, max)
+        }
+        let contents = views.map { view in
+            Dictionary(view.records.filter { $0.offset >= start }.map { ($0, $1) }) { $1 }
+        }
+        for (view, content) in zip(views, contents).dropFirst() where content != contents[0] {
+            let offsets = Set(content.keys).union(contents[0].keys)
+            guard let offset = offsets.filter({ content[$0] != contents[0][$0] }).min() else {
+                continue
+            }
+            return cluster.checker.report(
+                .viewsDoNotDependOnTheLeader,
+                "\(partition)@\(offset.rawValue): leader \(views[0].leader.rawValue) returns "
+                    + "\(contents[0][offset]?.prefix(24) ?? "nothing"), and leader \(view.leader.rawValue) "
+                    + "returns \(content[offset]?.prefix(24) ?? "nothing")")
+        }
+    }
+}

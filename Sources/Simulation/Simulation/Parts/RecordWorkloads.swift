@@ -1,0 +1,134 @@
+internal import Model
+internal import SimulatedIO
+
+/// The part of a swarm run that produces and consumes records. It has one topic that retains all records, and one topic
+/// for each way of removing records.
+final class RecordWorkloads: SwarmPart {
+    private static let retentionBytes = 2_048
+
+    /// The topic that retains all records.
+    let messages: Workload
+    /// A compacted topic whose keys are overwritten.
+    private let ledger: Workload?
+    /// A compacted topic whose keys are deleted.
+    private let profiles: Workload?
+    /// A topic with `retention.bytes`.
+    private let journal: Workload?
+    /// A topic that receives DeleteRecords requests.
+    private let inbox: Workload?
+
+    private let cluster: SimulatedCluster
+    private let selection: SwarmSelection
+    private var tombstones: TombstoneProducer?
+    private var isStopped = false
+    private var hasDeletedRecords = false
+
+    init(on cluster: SimulatedCluster, _ selection: SwarmSelection) {
+        self.cluster = cluster
+        self.selection = selection
+        let padding = selection.has(.largeRecords) ? 1_200 : 0
+        let segments = [
+            ("internal.segment.bytes", padding > 0 ? "8192" : "1024"),
+            ("index.interval.bytes", "256"),
+        ]
+        func topic(
+            _ name: Identifier, for feature: Feature, _ settings: [(String, String)],
+            keyCount: Int? = nil, allowsRetention: Bool = false
+        ) -> Workload? {
+            guard selection.has(feature) else { return nil }
+            return Workload(
+                on: cluster, topic: name, partitionCount: 1, settings: settings, keyCount: keyCount,
+                allowsRetention: allowsRetention, paddingBytes: padding)
+        }
+        messages = Workload(
+            on: cluster, topic: "messages", partitionCount: 2, settings: segments,
+            paddingBytes: padding)
+        ledger = topic("ledger", for: .compaction, Self.compaction(), keyCount: 7)
+        let isTrimmed = selection.has(.deleteRecords) && cluster.isChosen(oneIn: 3)
+        profiles = topic(
+            "profiles", for: .compaction,
+            Self.compaction(policy: isTrimmed ? "compact,delete" : "compact"),
+            allowsRetention: isTrimmed)
+        let limit = ("retention.bytes", "\(Self.retentionBytes)")
+        journal = topic("journal", for: .retention, segments + [limit], allowsRetention: true)
+        inbox = topic("inbox", for: .deleteRecords, segments, allowsRetention: true)
+        cluster.checker.setRetentionBytes(Self.retentionBytes, of: "journal")
+    }
+
+    /// Returns the configuration of a topic that is compacted several times per second.
+    static func compaction(policy: String = "compact") -> [(String, String)] {
+        [
+            ("cleanup.policy", policy), ("internal.segment.bytes", "1024"),
+            ("min.cleanable.dirty.ratio", "0.01"), ("delete.retention.ms", "200"),
+            ("index.interval.bytes", "256"),
+        ]
+    }
+
+    var workloads: [Workload] { [messages] + [ledger, profiles, journal, inbox].compactMap { $0 } }
+
+    /// The topics whose records have numbered values, which the histories can check.
+    private var numbered: [Workload] { workloads.filter { $0 !== profiles } }
+
+    func start() {
+        for workload in numbered {
+            let rack = ClusterSpec.rack(of: cluster.pick(cluster.brokers).id)
+            workload.startReading(in: selection.has(.followerFetching) ? rack : "")
+            let kind: ProducerKind =
+                workload === messages ? .idempotent : cluster.pick([.idempotent, .atLeastOnce])
+            workload.start(1, every: .milliseconds(110), burstMax: 5, kind: kind)
+        }
+        if let profiles {
+            tombstones = TombstoneProducer(on: cluster.makeClient(), topic: profiles.topic)
+            tombstones?.start()
+        }
+        if let inbox { deleteRecordsRepeatedly(of: inbox, keeping: 0...20) }
+        if let profiles, profiles.history.allowsRetention {
+            deleteRecordsRepeatedly(of: profiles, keeping: 60...200)
+        }
+    }
+
+    /// Sends a DeleteRecords request several times per second, so that some requests meet each fault.
+    private func deleteRecordsRepeatedly(of workload: Workload, keeping kept: ClosedRange<Int>) {
+        cluster.time.schedule(after: .milliseconds(cluster.randomInt(100...400))) { [weak self] in
+            guard let self, !isStopped else { return }
+            let partition = workload.partitions[0]
+            let end = cluster.checker.committedEnd(of: partition) - Int64(cluster.randomInt(kept))
+            workload.deleteRecords(of: partition, upTo: max(end, .zero)) { [weak self] in
+                self?.hasDeletedRecords = true
+            }
+            deleteRecordsRepeatedly(of: workload, keeping: kept)
+        }
+    }
+
+    func stop() {
+        isStopped = true
+        tombstones?.stop()
+        for workload in workloads { workload.stopSending() }
+    }
+
+    func isDone() -> Bool {
+        workloads.allSatisfy { $0.isIdle && $0.admin.isIdle } && tombstones?.isIdle != false
+    }
+
+    func verify() {
+        let checker = cluster.checker
+        cluster.expect(
+            .damageIsRepaired, checker.unrepairedCorruption(of: messages.partitions) ?? ""
+        ) { checker.unrepairedCorruption(of: messages.partitions) == nil }
+        Workload.check(numbered, on: cluster)
+    }
+
+    var usedFeatures: [Feature] {
+        let checker = cluster.checker
+        let effects: [(Feature, Bool)] = [
+            (.compaction, profiles?.partitions.contains(where: checker.wasCompacted) == true),
+            (
+                .retention,
+                journal.map { checker.highestStart(of: $0.partitions[0]) > .zero } == true
+            ),
+            (.deleteRecords, hasDeletedRecords),
+        ]
+        let settings = [Feature.minISROne, .followerFetching, .largeRecords].filter(selection.has)
+        return effects.filter(\.1).map(\.0) + (messages.history.readCount > 0 ? settings : [])
+    }
+}

@@ -1,0 +1,95 @@
+internal import Model
+internal import SimulatedIO
+
+/// A workload or a group of faults that can be combined with the other parts in one swarm run.
+///
+/// The run calls the methods in the order of their declaration. Every method has an empty default.
+protocol SwarmPart: AnyObject {
+    /// The topics that the run creates before `start`. Their partitions may be reassigned, and their records must not
+    /// depend on the leader.
+    var workloads: [Workload] { get }
+    func start()
+    /// Called at each step of the fault phase. This method must not advance the time.
+    func performRandomOperation()
+    /// Injects `fault` if it belongs to this part. Returns true if the fault has taken effect.
+    func inject(_ fault: Fault) -> Bool
+    /// Ends this part's faults. The run also calls this method between faults.
+    func heal()
+    /// Stops starting new operations.
+    func stop()
+    /// Returns true once all operations have ended. The run polls this method after `stop`.
+    func isDone() -> Bool
+    /// Checks the results, while the cluster is healthy.
+    func verify()
+    /// Runs the checks that delete topics or stop nodes.
+    func finish()
+    /// The features that have had an observable effect.
+    var usedFeatures: [Feature] { get }
+}
+
+extension SwarmPart {
+    var workloads: [Workload] { [] }
+    func start() {}
+    func performRandomOperation() {}
+    func inject(_ fault: Fault) -> Bool { false }
+    func heal() {}
+    func stop() {}
+    func isDone() -> Bool { true }
+    func verify() {}
+    func finish() {}
+    var usedFeatures: [Feature] { [] }
+}
+
+extension SimulatedCluster {
+    /// The time within which a cluster without faults must complete a step.
+    private static let settlingTime = Duration.seconds(90)
+    private static let pollInterval = Duration.milliseconds(100)
+
+    var brokers: [SimulatedNode] { nodes.filter(\.role.isBroker) }
+
+    /// True if all nodes serve and all replicas are in sync.
+    var isHealthy: Bool { nodes.allSatisfy(\.isServing) && checker.unhealthyReason == nil }
+
+    func pick<Element>(_ elements: [Element]) -> Element {
+        elements[randomInt(0...elements.count - 1)]
+    }
+
+    func isChosen(oneIn count: Int) -> Bool { randomInt(1...count) == 1 }
+
+    /// Advances time by a random number of milliseconds.
+    func wait(_ milliseconds: ClosedRange<Int>) {
+        time.advance(.milliseconds(randomInt(milliseconds)))
+    }
+
+    /// Advances time until `condition` is true. If the condition is still false after `settlingTime`, this method
+    /// reports a violation of `rule` and returns false. The method also returns false if the simulation has halted.
+    @discardableResult
+    func expect(_ rule: Invariant, _ cause: @autoclosure () -> String, _ condition: () -> Bool)
+        -> Bool
+    {
+        let deadline = time.now + Self.settlingTime
+        while !time.isHalted, time.now < deadline {
+            if condition() { return true }
+            time.advance(Self.pollInterval)
+        }
+        if !time.isHalted { checker.report(rule, cause()) }
+        return false
+    }
+
+    /// Advances time until `condition` is true. Reports a violation of `clusterRecovers` after a timeout.
+    @discardableResult
+    func waitUntil(_ expectation: String, _ condition: () -> Bool) -> Bool {
+        expect(.clusterRecovers, "timed out waiting until \(expectation)", condition)
+    }
+
+    /// Starts the nodes that are down, and waits until all replicas are in sync or `isHopeless` returns true.
+    @discardableResult
+    func waitUntilHealthy(unless isHopeless: () -> Bool = { false }) -> Bool {
+        let hasEnded = expect(.clusterRecovers, checker.unhealthyReason ?? "a node does not serve")
+        {
+            if nodes.contains(where: { !$0.isRunning }) { healAllFaults() }
+            return isHealthy || isHopeless()
+        }
+        return hasEnded && isHealthy
+    }
+}

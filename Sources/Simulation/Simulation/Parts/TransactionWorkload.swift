@@ -1,0 +1,83 @@
+internal import ClientRuntime
+internal import Model
+internal import SimulatedIO
+
+/// The part of a swarm run in which producers commit and abort transactions, crash, and are replaced under the same
+/// transactional ID. After the faults, each producer must commit a transaction to all partitions, and a
+/// `read_committed` consumer must have received exactly the committed transactions.
+final class TransactionWorkload: SwarmPart {
+    let history: TransactionHistory
+
+    private let cluster: SimulatedCluster
+    private let workload: Workload
+    private var producers: [SimulatedTransactionalProducer] = []
+    private var reader: SimulatedConsumer?
+    private var incarnationCount = 0
+
+    init(on cluster: SimulatedCluster, _ selection: SwarmSelection) {
+        self.cluster = cluster
+        history = TransactionHistory { [checker = cluster.checker] in checker.report($0, $1) }
+        workload = Workload(
+            on: cluster, topic: "transfers", partitionCount: 2,
+            settings: selection.has(.compaction)
+                ? RecordWorkloads.compaction() : [("internal.segment.bytes", "2048")])
+    }
+
+    var workloads: [Workload] { [workload] }
+
+    func start() {
+        producers = (0..<2).map(startProducer)
+        // A consumer that falls behind by more than `delete.retention.ms` can miss the markers of a compacted log.
+        if !workload.isCompacted { startReading() }
+    }
+
+    private func startReading() {
+        reader = workload.makeReader(isolation: .readCommitted)
+        reader?.onRecord = { [history] text, _, _ in history.read(text) }
+        reader?.start()
+    }
+
+    /// Starts a producer that takes over its transactional ID from any previous producer. The transactions of producer
+    /// 0 are short, and some of its aborts race with its writes. The other producer usually has an open transaction.
+    private func startProducer(_ number: Int) -> SimulatedTransactionalProducer {
+        incarnationCount += 1
+        let producer = SimulatedTransactionalProducer(
+            on: cluster.makeClient(), id: "transfer-\(number)", incarnation: incarnationCount,
+            workload, usesTransactionV2: cluster.isChosen(oneIn: 2), history: history,
+            timeline: cluster.timeline)
+        if number == 0 {
+            producer.pause = .milliseconds(120)
+        } else {
+            producer.transactionLength = .milliseconds(400)
+        }
+        producer.start()
+        return producer
+    }
+
+    func performRandomOperation() {
+        guard cluster.isChosen(oneIn: 5) else { return }
+        let number = cluster.randomInt(0...producers.count - 1)
+        let former = producers[number]
+        producers[number] = startProducer(number)
+        // In half of the cases, the new producer starts while the old producer is still running.
+        cluster.time.schedule(after: .milliseconds(cluster.pick([0, 500]))) { former.crash() }
+    }
+
+    func stop() { for producer in producers { producer.finish() } }
+
+    func verify() {
+        let hasCommitted = cluster.expect(.transactionsEnd, "a producer cannot commit") {
+            producers.allSatisfy(\.isDone)
+        }
+        if reader == nil { startReading() }
+        let isRead =
+            hasCommitted
+            && cluster.expect(
+                .transactionsEnd, "the committed records \(history.unread.prefix(6)) are unread"
+            ) { history.isAllRead && reader?.hasReachedCommittedEnd(cluster.checker) == true }
+        if isRead { history.verify() }
+        reader?.close()
+    }
+
+    var usedFeatures: [Feature] { history.commitCount > producers.count ? [.transactions] : [] }
+}

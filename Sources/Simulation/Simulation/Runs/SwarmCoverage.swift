@@ -1,0 +1,45 @@
+/// The pairs of a feature and a fault that swarm runs have reached. A run reaches a pair if the feature has had an
+/// observable effect, and the fault was injected.
+public struct SwarmCoverage: Sendable {
+    private var features: [Fault: Set<Feature>] = [:]
+
+    public init() {}
+
+    init(features: [Feature], faults: Set<Fault>) {
+        for fault in faults { self.features[fault] = Set(features) }
+    }
+
+    public var isEmpty: Bool { features.isEmpty }
+
+    /// Adds the pairs that another run has reached.
+    public mutating func add(_ other: SwarmCoverage) {
+        features.merge(other.features) { $0.union($1) }
+    }
+
+    /// A line with the number of reached pairs and the number of possible pairs.
+    public var summary: String {
+        let possible = Fault.allCases.map { Self.possibleFeatures(with: $0).count }.reduce(0, +)
+        let missing = Fault.allCases.map { missingFeatures(with: $0).count }.reduce(0, +)
+        return "\(possible - missing) of \(possible) pairs of a feature and a fault were reached"
+    }
+
+    /// One line for each fault, with the features with which the fault has and has not occurred.
+    public var lines: [String] {
+        func names(_ features: [Feature]) -> String {
+            features.isEmpty ? "none" : features.map(\.rawValue).joined(separator: " ")
+        }
+        return Fault.allCases.map { fault in
+            let missing = missingFeatures(with: fault)
+            let reached = Self.possibleFeatures(with: fault).filter { !missing.contains($0) }
+            return "\(fault.rawValue): reached with \(names(reached)); not with \(names(missing))"
+        }
+    }
+
+    private static func possibleFeatures(with fault: Fault) -> [Feature] {
+        Feature.allCases.filter { !fault.conflicts(with: $0) }
+    }
+
+    private func missingFeatures(with fault: Fault) -> [Feature] {
+        Self.possibleFeatures(with: fault).filter { features[fault]?.contains($0) != true }
+    }
+}

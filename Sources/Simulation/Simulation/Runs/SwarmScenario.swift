@@ -1,0 +1,221 @@
+internal import Model
+internal import SimulatedIO
+
+/// The default simulation, which combines the features and faults that its seed has chosen (decision 0351).
+///
+/// The run starts one `SwarmPart` for each feature, and alternates between injecting and healing faults. It then heals
+/// all faults, lets each part verify its results, and compares the records that each replica serves as leader.
+final class SwarmScenario {
+    private static let stepCount = 18
+    /// The number of steps that an episode replaces.
+    private static let stepsPerEpisode = 4
+
+    let cluster: SimulatedCluster
+    let selection: SwarmSelection
+    let parts: [any SwarmPart]
+    private let injector: FaultInjector
+
+    init(seed: UInt64, _ preset: SwarmSelection.Preset = .all, recordsTimeline: Bool) {
+        let selection = SwarmSelection(seed: seed, preset)
+        let cluster = SimulatedCluster(seed: seed, ClusterSpec(for: selection, seed: seed))
+        (self.selection, self.cluster) = (selection, cluster)
+        cluster.beginRun(recordsTimeline: recordsTimeline)
+        let records = RecordWorkloads(on: cluster, selection)
+        let messages = records.messages
+        injector = FaultInjector(
+            of: cluster, durablePartitions: messages.partitions,
+            corruptiblePartitions: messages.partitions, faults: Set(selection.faults))
+        injector.onBitFlip = { _ in if cluster.isChosen(oneIn: 2) { messages.readAgain() } }
+        var parts: [any SwarmPart] = [injector, records]
+        if selection.has(.transactions) {
+            parts.append(TransactionWorkload(on: cluster, selection))
+        }
+        if selection.has(.undelete) { parts.append(UndeleteWorkload(on: cluster, selection)) }
+        if selection.has(.tiering) { parts.append(TieredStorageWorkload(on: cluster, selection)) }
+        let changes = ClusterChanges(
+            on: cluster, selection, guarded: messages,
+            partitions: parts.flatMap(\.workloads).flatMap(\.partitions))
+        injector.coordinate(with: changes.voters)
+        parts += [changes, OperatorMistakes(on: cluster)]
+        if selection.has(.quorumRecovery) || selection.has(.outdatedQuorumRecovery) {
+            let watched = records.workloads.filter { !$0.isCompacted }
+            parts.append(QuorumRecoveries(on: cluster, watching: watched, voters: changes.voters))
+        }
+        if selection.has(.backup) { parts.append(BackupWorkload(on: cluster, selection)) }
+        self.parts = parts
+    }
+
+    deinit { cluster.end() }
+
+    var summary: String {
+        let names = [selection.features.map(\.rawValue), selection.faults.map(\.rawValue)]
+        return "\(cluster.verdict), \(cluster.plan.description), "
+            + names.map { "[\($0.joined(separator: " "))], " }.joined()
+            + "\(cluster.time.eventCount) events in \(cluster.timeline.elapsed) s, trace "
+            + String(cluster.time.trace.hash, radix: 16)
+    }
+
+    var coverage: SwarmCoverage {
+        SwarmCoverage(features: parts.flatMap(\.usedFeatures), faults: injector.injectedFaults)
+    }
+
+    /// Runs the simulation until it completes or an invariant is violated.
+    func execute() {
+        if begin(), injectFaults(), recover() { verify() }
+        if cluster.time.hasExceededEventLimit {
+            cluster.checker.report(
+                .noBusyLoop, "the event limit was exceeded, which indicates a busy loop")
+        }
+    }
+
+    private var isRunning: Bool { !cluster.time.isHalted }
+
+    private func begin() -> Bool {
+        cluster.start()
+        guard cluster.waitUntilAllServing(within: .seconds(10)),
+            parts.flatMap(\.workloads).allSatisfy({ $0.createTopic() })
+        else {
+            cluster.checker.report(.clusterRecovers, "the topics were not created in time")
+            return false
+        }
+        for part in parts { part.start() }
+        cluster.wait(300...1_200)
+        return isRunning
+    }
+
+    // MARK: Faults
+
+    /// Returns false if the run cannot continue.
+    private func injectFaults() -> Bool {
+        var faults = selection.faults.filter { $0.timing == .random || $0.timing == .episode }
+        var steps = Self.stepCount
+        while steps > 0, isRunning {
+            steps -= 1
+            if !injector.injectCheckpointFault() {
+                if faults.isEmpty || cluster.isChosen(oneIn: 3) {
+                    repair()
+                } else if case let fault = cluster.pick(faults), fault.timing == .episode {
+                    guard runEpisode(fault) else { return false }
+                    steps -= Self.stepsPerEpisode
+                    if cluster.isChosen(oneIn: 2) || fault != .restoredBroker {
+                        faults.removeAll { $0 == fault }
+                    }
+                } else {
+                    inject(cluster.pick(faults.filter { $0.timing == .random }))
+                }
+            }
+            for part in parts { part.performRandomOperation() }
+            cluster.wait(100...900)
+        }
+        // The other replicas need time without faults to remove what the absent replica still has.
+        if injector.isBrokerAbsent { for part in parts { part.heal() } }
+        cluster.waitUntil("the absence has ended") { !injector.isBrokerAbsent }
+        return isRunning
+    }
+
+    private func inject(_ fault: Fault) {
+        // Tiered storage and the backup each have a store, so a fault can belong to several parts.
+        for part in parts where part.inject(fault) { injector.injectedFaults.insert(fault) }
+    }
+
+    private func repair() {
+        if cluster.isChosen(oneIn: 2) {
+            for part in parts { part.heal() }
+        } else {
+            for node in cluster.nodes {
+                node.resume()
+                node.start()
+            }
+        }
+    }
+
+    private func runEpisode(_ fault: Fault) -> Bool {
+        guard healAndWait() else { return false }
+        inject(fault)
+        injector.resume()
+        return isRunning
+    }
+
+    /// Ends all faults, and waits until the cluster is healthy. Returns false if the cluster does not recover. That is
+    /// no violation if a replaced disk had the last in-sync replica, because an operator must then choose a leader.
+    private func healAndWait() -> Bool {
+        injector.end()
+        for part in parts { part.heal() }
+        // The checker sees only after a delay that a killed broker has left the ISR.
+        cluster.time.advance(.milliseconds(500))
+        let decisionTime = cluster.time.now + .seconds(3)
+        return cluster.waitUntilHealthy {
+            cluster.time.now > decisionTime && injector.needsUncleanElection
+        }
+    }
+
+    // MARK: Verification
+
+    private func recover() -> Bool {
+        for node in cluster.nodes { node.clock.set(aheadBy: .zero) }
+        guard healAndWait() else { return false }
+        for part in parts { part.stop() }
+        let isDone = cluster.waitUntil("the clients have finished") {
+            // A delayed operation may still stop a node.
+            for node in cluster.nodes { node.start() }
+            return parts.allSatisfy { $0.isDone() }
+        }
+        return isDone && cluster.waitUntilHealthy()
+    }
+
+    private func verify() {
+        for part in parts where isRunning { part.verify() }
+        guard cluster.waitUntilHealthy() else { return }
+        let durable = parts.flatMap(\.workloads).filter { !$0.history.isVolatile }
+        LeaderRotation(cluster: cluster, workloads: durable).check()
+        for part in parts where isRunning { part.finish() }
+        for fault in selection.faults where fault.timing == .last {
+            if cluster.waitUntilHealthy() { inject(fault) }
+        }
+    }
+}
+
+extension ClusterSpec {
+    /// Creates the smallest cluster that has the selected features and tolerates the selected faults.
+    fileprivate init(for selection: SwarmSelection, seed: UInt64) {
+        var random = PRNG(seed: ~seed)
+        let recoversQuorum =
+            selection.has(.quorumRecovery) || selection.has(.outdatedQuorumRecovery)
+        let changesVoters = recoversQuorum || selection.has(.voterChanges)
+        let brokerCount =
+            selection.has(.reassignment) || selection.has(.outdatedQuorumRecovery) ? 4 : 3
+        // These episodes stop all brokers, or restore a broker's disk, which a voter does not tolerate.
+        let isScripted = selection.faults.contains {
+            $0.timing == .episode && $0 != .slowBroker
+        }
+        if isScripted || recoversQuorum || random.nextInt(2) == 0 {
+            let hasThree =
+                changesVoters || selection.has(.restoredController) || random.nextInt(3) == 0
+            self = .separate(controllers: hasThree ? 3 : 1, brokers: brokerCount)
+        } else {
+            self = .combined(3, brokers: brokerCount - 3)
+        }
+        hasDynamicQuorum = changesVoters || controllers.count > 1 && random.nextInt(2) == 0
+        hasControllerListenerLoop = true
+        fetchesFromFollowers = selection.has(.followerFetching)
+        if selection.has(.directoryMoves) || selection.has(.directoryFailure) { directoryCount = 2 }
+        if selection.has(.tiering) {
+            settings += TieredCluster.brokerSettings
+            settings.append("follower.fetch.last.tiered.offset.enable=\(random.nextInt(4) == 0)")
+        }
+        // These settings make everything that normally takes hours happen within seconds.
+        settings += [
+            "metadata.log.max.record.bytes.between.snapshots=\(4_096 << random.nextInt(4))",
+            "internal.metadata.log.segment.bytes=16384", "metadata.max.retention.bytes=65536",
+            "replica.lag.time.max.ms=1500", "log.flush.offset.checkpoint.interval.ms=550",
+            "log.cleaner.backoff.ms=300", "log.cleaner.dedupe.buffer.size=2097152",
+            "log.retention.check.interval.ms=300", "offsets.topic.num.partitions=2",
+            "transaction.state.log.num.partitions=2",
+            "transaction.abort.timed.out.transaction.cleanup.interval.ms=1000",
+            // An idle producer would otherwise create a deleted topic again, which prevents its undeletion.
+            "auto.create.topics.enable=false",
+            "min.insync.replicas=\(selection.has(.minISROne) ? 1 : 2)",
+        ]
+        if selection.has(.segmentDamage) { settings.append("log.scrub.interval.ms=2000") }
+    }
+}
