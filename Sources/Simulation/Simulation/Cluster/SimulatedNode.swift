@@ -206,8 +206,9 @@ public final class SimulatedNode: @unchecked Sendable {
 
     private func logging() -> Logging {
         let name = "node \(id.rawValue)" + (isDuplicate ? " (duplicate)" : "")
+        // The level must not depend on the timeline, because the summaries of partition events use timers.
         return Logging(
-            level: timeline.isRecording ? .info : .off,
+            level: .info,
             clock: { [time, clock] in clock.time(at: time) }
         ) { [timeline] line in
             timeline.add("\(name) \(line)")

@@ -9,7 +9,7 @@ final class RecordWorkloads: SwarmPart {
     /// The topic that retains all records.
     let messages: Workload
     /// A compacted topic whose keys are overwritten.
-    private let ledger: Workload?
+    private let balances: Workload?
     /// A compacted topic whose keys are deleted.
     private let profiles: Workload?
     /// A topic with `retention.bytes`.
@@ -43,7 +43,7 @@ final class RecordWorkloads: SwarmPart {
         messages = Workload(
             on: cluster, topic: "messages", partitionCount: 2, settings: segments,
             paddingBytes: padding)
-        ledger = topic("ledger", for: .compaction, Self.compaction(), keyCount: 7)
+        balances = topic("balances", for: .compaction, Self.compaction(), keyCount: 7)
         let isTrimmed = selection.has(.deleteRecords) && cluster.isChosen(oneIn: 3)
         profiles = topic(
             "profiles", for: .compaction,
@@ -64,7 +64,9 @@ final class RecordWorkloads: SwarmPart {
         ]
     }
 
-    var workloads: [Workload] { [messages] + [ledger, profiles, journal, inbox].compactMap { $0 } }
+    var workloads: [Workload] {
+        [messages] + [balances, profiles, journal, inbox].compactMap { $0 }
+    }
 
     /// The topics whose records have numbered values, which the histories can check.
     private var numbered: [Workload] { workloads.filter { $0 !== profiles } }

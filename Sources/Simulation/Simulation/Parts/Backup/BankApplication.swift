@@ -84,7 +84,8 @@ final class BankApplication: @unchecked Sendable {
             }
             guard !isStopped else { return }
             // Half of the transfers start immediately after the previous transfer.
-            after(cluster.randomInt(0...1) == 0 ? 0...0 : 0...pauseMax, on: producer.loop) { [self] in
+            after(cluster.randomInt(0...1) == 0 ? 0...0 : 0...pauseMax, on: producer.loop) {
+                [self] in
                 transfer(as: id, with: producer, then: next)
             }
         }
