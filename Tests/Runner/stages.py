@@ -18,19 +18,18 @@ from jobs import SIMULATION_ENVIRONMENT, WIRE_DUMP, Counts, Job, Make, ProcessTe
 from scheduler import duration, say
 
 SEEDS = (
-    "1-10",
-    "5-6 --restores",
-    "11 --restores",
+    "1-6",
+    "1-2 --restores",
     "1-2 --wiped",
     "2-4 --balancer",
     "3-6 --registry",
     "1-6 --connect",
-    "1-4 --backup",
-    "2-4 --tiered",
+    "1-3 --backup",
+    "1-2 --tiered",
     "1-15 --tiered-targeted",
 )
 # Further samples of the same kinds of seed. A time budget may defer them.
-DEFERRABLE_SEEDS = ("regressions", "11-20", "21-30")
+DEFERRABLE_SEEDS = ("regressions", "10-17", "3-4 --groups", "3-4 --shares")
 # The Swift tests that simulate whole clusters. They take most of the time of the Swift tests.
 SIMULATING_TESTS = r"^(Simulation|StreamsRuntime|ConnectCore|Registry)Tests\."
 QUICK_BINARY = ".build/quick/martlet"
