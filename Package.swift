@@ -124,6 +124,11 @@ let sources: KeyValuePairs<String, [Target]> = [
     "Sources/Adapters": [
         module("RemoteLogClient", uses: "ClientRuntime", "TieredStorage", for: .size)
     ],
+    "Sources/Backup": [
+        module("BackupCore", uses: "Cryptography", "InternalRecords", "Records"),
+        module("BackupRuntime", uses: "BackupCore", "ClientRuntime", "LogStorage", "ObjectAccess"),
+        module("QuorumRecovery", uses: "LogStorage", "Metadata", for: .size),
+    ],
     "Sources/Simulation": [
         module("SimulatedIO", uses: "Ports", "Wire", for: .innerLoop),
         module(
@@ -175,10 +180,6 @@ let sources: KeyValuePairs<String, [Target]> = [
             "MartletConnect", uses: "ConnectDatagen", "ConnectElasticsearch", "ConnectFiles",
             "ConnectHTTP", "ConnectMirror", "ConnectMySQL", "ConnectPostgres", for: .size),
     ],
-    "Sources/Backup": [
-        module("BackupCore", uses: "Cryptography", "InternalRecords", "Records"),
-        module("BackupRuntime", uses: "BackupCore", "ClientRuntime", "LogStorage", "ObjectAccess"),
-    ],
     "Sources/Console": [
         module("Diagnostics", uses: "ClientRuntime", "Platform", for: .size),
         module(
@@ -192,7 +193,6 @@ let sources: KeyValuePairs<String, [Target]> = [
         module(
             "ClientTools", uses: "LogStorage", "ObjectStore", "RegistryClient", "RemoteLogMetadata",
             "RemoteStorage", "ToolKit"),
-        module("QuorumRecovery", uses: "LogStorage", "Metadata", for: .size),
         module("StorageTools", uses: "QuorumRecovery", "RegistryServer", "ToolKit", for: .size),
         module("BackupTools", uses: "BackupRuntime", "ObjectStore", "StorageTools", for: .size),
         module("NodeTools", uses: "BackupTools", "Balancing", "RemoteStorage", for: .size),

@@ -116,7 +116,8 @@ enum ModuleLayers {
                 "HTTP", "ClientModel", "ClientCore", "ClientRuntime", "RegistryCore", "ConnectAPI",
                 "ConnectCore",
             ]),
-        "Simulation": ModuleSet(layers: [.backup], modules: ["QuorumRecovery"]),
+        "QuorumRecovery": ModuleSet(modules: ["Metadata"]),
+        "Simulation": ModuleSet(layers: [.backup]),
         "MartletStreamsSimulation": ModuleSet(layers: [.simulation]),
     ]
 

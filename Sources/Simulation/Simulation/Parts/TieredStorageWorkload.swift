@@ -3,8 +3,8 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The part of a swarm run that tiers three topics with small segments. The object store becomes slow, returns errors or
-/// is unavailable, and consumers repeatedly read from the bucket.
+/// The part of a swarm run that tiers three topics with small segments. The object store becomes slow, returns errors
+/// or is unavailable, and consumers repeatedly read from the bucket.
 ///
 /// After the faults, every retained record must be readable. Then, while a broker is down, the topics are deleted or
 /// have tiered storage disabled, and their objects must disappear.
