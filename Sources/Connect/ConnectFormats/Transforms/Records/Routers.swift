@@ -43,13 +43,6 @@ struct TopicMatcher {
     }
 }
 
-extension ConfigKey<String> {
-    /// Limits a topic name template to 1,000 bytes, because each placeholder in it expands to a whole topic name.
-    fileprivate func limitedAsTopicTemplate() -> Self {
-        require("The value must have at most 1000 bytes.") { $0.utf8.count <= 1_000 }
-    }
-}
-
 /// The transform that renames the topics that match a regular expression.
 final class RegexRouter: Transformation {
     private static let regex = TopicMatcher.regexConfigKey(

@@ -63,3 +63,10 @@ extension ConfigKey<[String]> {
         }
     }
 }
+
+extension ConfigKey<String> {
+    /// Limits a topic name template to 1,000 bytes, because each placeholder in it expands to a whole topic name.
+    func limitedAsTopicTemplate() -> Self {
+        require("The value must have at most 1000 bytes.") { $0.utf8.count <= 1_000 }
+    }
+}
