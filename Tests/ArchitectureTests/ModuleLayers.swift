@@ -189,7 +189,7 @@ enum ModuleLayers {
             "LogManager", "RequestPipeline", "Replicas", "Broker", "ClientRuntime", "ToolKit",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",
             "ChildSupervision", "IdentityProviders", "MartletClient", "ConnectAPI",
-            "ConnectWorker", "ConnectFiles",
+            "ConnectWorker", "ConnectFiles", "ConnectVerification",
             "StreamsRuntime", "MartletStreams", "RegistryClient",
             "Diagnostics", "WebConsole", "HTTP", "TieredStorage",
         ]),

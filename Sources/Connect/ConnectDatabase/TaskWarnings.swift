@@ -21,6 +21,8 @@ package final class TaskWarnings {
     /// The number of calls of `removeAll`. A caller that sets a warning only once uses this count to detect that it
     /// must set the warning again.
     package private(set) var removalCount = 0
+    /// A function that receives the kind and the subject of each warning that is set, even if the warning is not new.
+    package var onWarning: ((_ event: String, _ subject: String) -> Void)?
     private let report: ([String]) -> Void
     private var kinds: [WarningGroup] = []
 
@@ -38,6 +40,7 @@ package final class TaskWarnings {
     /// - Parameter event: the kind of the warning, which is its name in the log.
     /// - Parameter text: complete sentences that state the subject, the problem and the remedy.
     package func set(_ event: String, about subject: String = "", _ text: String?) {
+        if text != nil { onWarning?(event, subject) }
         let kind = kinds.firstIndex { $0.event == event } ?? kinds.count
         if kind == kinds.count { kinds.append(WarningGroup(event: event)) }
         let index = kinds[kind].entries.firstIndex { $0.subject == subject }

@@ -1,10 +1,11 @@
 internal import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
+internal import ConnectVerification
 
 /// The task of the MySQL and MariaDB connectors. The task collects change events into batches, reports source offsets,
 /// and reconnects after failures.
-final class MySQLSourceTask: SourceTask {
+final class MySQLSourceTask: VerifiableSourceTask {
     /// How often the task returns its position while no captured table changes. The stored position must keep up with
     /// the binlog, because the server purges old files whether or not the connector has read them.
     private static let idleInterval = Duration.seconds(2)
@@ -13,12 +14,10 @@ final class MySQLSourceTask: SourceTask {
     private let writer: BinlogEventWriter
     private let history: SchemaHistory
     private let warnings: TaskWarnings
+    private let requester: CheckRequester
     private let collector: BatchCollector
 
     private var session: BinlogSession?
-    /// The snapshots that completed just before the last session failed. The next session records that the tables of
-    /// these snapshots no longer lack rows.
-    private var completedSnapshots: [SnapshotRequest] = []
     private var position: BinlogPosition
     /// The position in the latest offset that `poll` has returned, and the time of that call.
     private var reported: (position: BinlogPosition?, time: Duration) = (nil, .zero)
@@ -29,10 +28,10 @@ final class MySQLSourceTask: SourceTask {
         history = try SchemaHistory(settings, context: context)
         warnings = TaskWarnings(context)
         collector = BatchCollector(writer: writer.events, context: context)
-        position =
-            try context.offset(for: writer.events.partition).map(BinlogPosition.init)
-            ?? BinlogPosition()
-        position.lossWarnings.restore(to: warnings, settings: settings.common)
+        let offset = try context.offset(for: writer.events.partition)
+        position = try offset.map(BinlogPosition.init) ?? BinlogPosition()
+        position.lossWarnings.restore(to: warnings)
+        requester = try CheckRequester(writer.events, warnings: warnings, offset: offset)
         let mode = settings[MySQLKeys.snapshotMode]
         let isUnfinished = position.snapshots.contains { $0.kind == .initial }
         if !mode.readsRows, !mode.recoversHistory {
@@ -42,16 +41,20 @@ final class MySQLSourceTask: SourceTask {
         }
     }
 
+    var checks: TableChecks { writer.events.checks }
+
     func poll() throws(ConnectError) -> [SourceRecord] {
         try collector.collect(fillBatch) {
             // Discard the session. The position matches the collected events, so a new session can resume from it.
             session?.snapshots.recordProgress(in: &position)
-            completedSnapshots += session?.snapshots.completedRequests ?? []
             session = nil
         }
         position.lossWarnings = LossWarnings(in: warnings)
+        let isOffsetRequested = requester.finishBatch(snapshots: position.snapshots)
+        if isOffsetRequested { context.requestCommit() }
+        position.verifiedTables = requester.stored
         let isDue =
-            position.snapshots != reported.position?.snapshots
+            isOffsetRequested || position.snapshots != reported.position?.snapshots
             || context.uptime - reported.time >= Self.idleInterval
         guard !writer.events.records.isEmpty || (isDue && position != reported.position) else {
             return []
@@ -63,22 +66,22 @@ final class MySQLSourceTask: SourceTask {
 
     private func fillBatch() throws {
         let session = try session ?? connect()
-        try session.failIfRowsAreMissing(position: position)
+        try requester.confirmVisibility {
+            try session.snapshots.source.isStreamVisible(at: position)
+        }
         try collector.sendHeartbeatIfDue(execute: session.catalog.connection.executeScript)
         try session.checkServerIfDue(position: &position)
         try collector.repeatUntilFull(step: { try session.step(position: &position, waiting: $0) })
-        try session.finishBatch(position: &position)
+        session.snapshots.recordProgress(in: &position)
     }
 
     private func connect() throws -> BinlogSession {
         let session = try BinlogSession(
-            writer: writer, history: history, warnings: warnings, context: context,
+            writer: writer, history: history, checks: requester, context: context,
             cancellation: collector.cancellation)
         try session.start(position: &position)
         context.log.info("captureStarted", ["position": position.debeziumOffset])
         self.session = session
-        session.snapshots.completedRequests = exchange(&completedSnapshots, with: [])
-        try session.finishBatch(position: &position)
         return session
     }
 

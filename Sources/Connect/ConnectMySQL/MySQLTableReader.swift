@@ -6,9 +6,9 @@ internal import SQLClient
 
 /// A reader that gives the verification access to the tables that the connector captures. The reader reads each table
 /// with one query, so that a fault in the paging of snapshots cannot hide the same rows from the verification.
-///
-/// The locator of a row is its key as a SQL row constructor, such as `(7, 'north')`.
 final class MySQLTableReader: CapturedTableReader {
+    private static let lockWaitTimeoutError = 1205
+
     private let settings: MySQLSettings
     private let context: any PluginContext
     private let cancellation = SQLCancellation()
@@ -16,6 +16,8 @@ final class MySQLTableReader: CapturedTableReader {
     /// The warnings about columns. These warnings are not logged, because the running task already reports them.
     private let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
     private let source: SnapshotTables
+    /// The connection for table scans, or nil if the last scan has failed and may have left its query open.
+    private var scanConnection: MariaDBConnection?
     private var knownTables: [String: TableName] = [:]
     private var mark: BinlogCoordinates?
 
@@ -44,31 +46,30 @@ final class MySQLTableReader: CapturedTableReader {
         knownTables = Dictionary(tables.map { ($0.name.description, $0.name) }) { first, _ in first
         }
         return tables.filter { $0.name.description != settings.common.signalTable }.map {
-            CapturedTableDescription(name: $0.name.description, estimatedRows: $0.estimatedRows)
+            CapturedTableDescription(
+                name: $0.name.description, topic: settings.common.topic(of: $0.name),
+                estimatedRows: $0.estimatedRows)
         }
     }
 
     func sampleEvent(of name: String) throws(ConnectError) -> ConnectRecord {
-        try runCancellable {
-            let table = try requireTable(name)
-            let scan = try TableScan(
-                table, request: SnapshotRequest(.incremental), suffix: " LIMIT 1",
-                on: catalog.connection, catalog: catalog)
-            guard try !scan.advance() else { return try event(of: scan.cells(), in: table) }
+        try withScan(of: name, suffix: " LIMIT 1") { scan, origin in
+            let table = scan.table
+            if try scan.advance() {
+                let first = try event(of: scan.cells(), in: table, origin: origin)
+                _ = try scan.advance()
+                return first
+            }
+            // The null values make all fields of the cached table optional, so later scans must not use that table.
+            source.discardCachedTable()
             let nulls = [Range<Int>?](repeating: nil, count: table.converters.count)
-            return try event(
-                of: table.cells(of: [], ranges: nulls, hasBinaryJSON: false), in: table)
+            let cells = try table.cells(of: [], ranges: nulls, hasBinaryJSON: false)
+            return try event(of: cells, in: table, origin: origin)
         }
     }
 
-    func readRows(of name: String, _ receive: (ConnectRecord, String) throws -> Void)
-        throws(ConnectError)
-    {
-        try runCancellable {
-            let table = try requireTable(name)
-            let scan = try TableScan(
-                table, request: SnapshotRequest(.incremental), on: catalog.connection,
-                catalog: catalog)
+    func readRows(of name: String, _ receive: (ConnectRecord) throws -> Void) throws(ConnectError) {
+        try withScan(of: name, suffix: "") { scan, origin in
             while try scan.advance() {
                 if let column = scan.columnWithAlteredDate {
                     warnings.set(
@@ -77,9 +78,52 @@ final class MySQLTableReader: CapturedTableReader {
                             + "the events contain null or another day. Correct the dates, or exclude the column."
                     )
                 }
-                try receive(
-                    event(of: scan.cells(), in: table),
-                    "(\(scan.cursor.key.joined(separator: ", ")))")
+                try receive(event(of: scan.cells(), in: scan.table, origin: origin))
+            }
+        }
+    }
+
+    /// Starts the query of a table, and passes the query and the field `source` of its events to `body`.
+    private func withScan<Result>(
+        of name: String, suffix: String, _ body: (TableScan, _ origin: Value) throws -> Result
+    ) throws(ConnectError) -> Result {
+        try runCancellable {
+            let (qualified, connection) = (
+                try requireName(name), try scanConnection.take() ?? catalog.connect()
+            )
+            // Take the table's metadata lock first, so that DDL cannot run between the definition and the query.
+            try connection.execute("START TRANSACTION READ ONLY")
+            try catalog.requiringSelect(on: qualified) {
+                try connection.execute("SELECT 1 FROM \(sql: qualified.sql) LIMIT 0")
+            }
+            guard let table = try source.table(named: qualified) else {
+                throw MySQLCatalog.unexpectedResult
+            }
+            let end = try catalog.binlogStatus().end
+            writer.events.now = context.currentTimeMillis
+            let origin = writer.sourceField(
+                EventSource(
+                    marker: .incremental, time: writer.events.now &* 1_000, file: end.file,
+                    position: end.position), database: qualified.schema, table: qualified.table)
+            let scan = try TableScan(
+                table, request: SnapshotRequest(.incremental), suffix: suffix, on: connection,
+                catalog: catalog)
+            let result = try body(scan, origin)
+            try connection.execute("COMMIT")
+            scanConnection = connection
+            return result
+        }
+    }
+
+    func isBlocked(_ name: String) throws(ConnectError) -> Bool {
+        try runCancellable {
+            try catalog.connection.execute("SET lock_wait_timeout = 1")
+            do {
+                try catalog.connection.execute(
+                    "SELECT 1 FROM \(sql: requireName(name).sql) LIMIT 0")
+                return false
+            } catch let error as SQLError where error.number == Self.lockWaitTimeoutError {
+                return true
             }
         }
     }
@@ -104,58 +148,21 @@ final class MySQLTableReader: CapturedTableReader {
             && (isReached || settings[MySQLKeys.snapshotMode] == .initialOnly)
     }
 
-    func checkSnapshotsCanBeRequested() throws(ConnectError) { _ = try runCancellable(signalTable) }
-
-    func requestSnapshot(of name: String, rows: RowSelection) throws(ConnectError) {
-        try runCancellable {
-            let captured = try requireTable(name)
-            let key = captured.orderingIndexes.map {
-                SQLProduct.mariaDB.quoted(captured.definition.columns[$0].name)
-            }
-            let table = try signalTable().sql
-            try catalog.requiring("INSERT ON \(table)") {
-                try catalog.connection.execute(
-                    RepairSignal(table: name, key: key, rows: rows).insertion(into: table))
-            }
-        }
-    }
-
-    /// Returns the signal table. Throws if the connector would not receive a row that is inserted into the table.
-    private func signalTable() throws -> TableName {
-        guard settings[MySQLKeys.snapshotMode] != .initialOnly,
-            let table = try catalog.tables(where: { $0.description == settings.common.signalTable })
-                .first
-        else {
-            throw ConnectError(
-                .failed,
-                "A repair needs a signal table, but the connector does not stream changes from such a table.",
-                remedy:
-                    "Create a table with the columns id, type and data, and name it in signal.data.collection."
-            )
-        }
-        return table.name
-    }
-
     private func runCancellable<Result>(_ body: () throws -> Result) throws(ConnectError) -> Result
     {
         try context.interruption.runCancellable(cancellation, during: body)
     }
 
-    private func requireTable(_ name: String) throws -> CapturedTable {
-        guard let table = try knownTables[name].flatMap(source.table(named:)) else {
-            throw ConnectError(
-                .failed, "The table \(name) was dropped during the verification.",
-                remedy: "Repeat the verification.")
-        }
-        return table
+    private func requireName(_ name: String) throws -> TableName {
+        guard let qualified = knownTables[name] else { throw MySQLCatalog.unexpectedResult }
+        return qualified
     }
 
-    private func event(of cells: [Value], in table: CapturedTable) throws -> ConnectRecord {
-        let block = writer.sourceField(
-            EventSource(marker: .incremental, time: 0), database: table.name.schema,
-            table: table.name.table)
+    private func event(of cells: [Value], in table: CapturedTable, origin: Value) throws
+        -> ConnectRecord
+    {
         writer.events.write(
-            .read, to: table.events, rows: (nil, try table.row(of: cells)), blocks: (block, .null))
+            .read, to: table.events, rows: (nil, try table.row(of: cells)), blocks: (origin, .null))
         guard let event = writer.events.records.popLast()?.record else {
             throw MySQLCatalog.unexpectedResult
         }

@@ -1,23 +1,27 @@
 internal import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
+internal import ConnectVerification
 internal import SQLClient
 
 /// The task of `PostgresConnector`. It forms batches, stores offsets, confirms them to the server, and reconnects.
 ///
 /// The replication slot is never ahead of the stored offset, because only `commit` advances the slot.
-final class PostgresSourceTask: SourceTask {
+final class PostgresSourceTask: VerifiableSourceTask {
     private typealias Keys = PostgresKeys
 
-    /// The interval between publication checks, as a multiple of `status.update.interval.ms`. The default is one
+    /// The maximum interval between catalog checks, as a multiple of `status.update.interval.ms`. The default is one
     /// minute.
     private static let idleIntervalsPerCheck = 6
+    /// The interval between catalog checks, as a multiple of the duration of a check.
+    private static let checkPauseFactor = 100
     private static let serverProbeInterval = Duration.seconds(1)
 
     private let settings: PostgresSettings
     private let context: any SourceTaskContext
     private let writer: PostgresEventWriter
     private let warnings: TaskWarnings
+    private let requester: CheckRequester
     private let collector: BatchCollector
     private let idleInterval: Duration
 
@@ -39,7 +43,8 @@ final class PostgresSourceTask: SourceTask {
         idleInterval = settings[Keys.idleInterval]
         let offset = try context.offset(for: writer.events.partition)
         position = try offset.map(CapturePosition.init) ?? CapturePosition()
-        position.lossWarnings.restore(to: warnings, settings: settings.common)
+        position.lossWarnings.restore(to: warnings)
+        requester = try CheckRequester(writer.events, warnings: warnings, offset: offset)
         stored = (position.commit, position.generation)
         let isUnfinished = position.snapshots.contains { $0.kind == .initial }
         switch settings[Keys.snapshotMode] {
@@ -51,10 +56,12 @@ final class PostgresSourceTask: SourceTask {
         }
     }
 
+    var checks: TableChecks { writer.events.checks }
+
     func poll() throws(ConnectError) -> [SourceRecord] {
         try collector.collect(fillBatch) {
             // Discard the session. The position matches the collected events, so a new session can resume from it.
-            session?.recordProgress(in: &position)
+            session?.snapshots.recordProgress(in: &position)
             session = nil
         }
         return finishBatch()
@@ -63,48 +70,53 @@ final class PostgresSourceTask: SourceTask {
     private func fillBatch() throws {
         let session = try session ?? connect()
         try session.stream?.keepAlive()
-        try session.failIfRowsAreMissing(position: position)
+        try requester.confirmVisibility(if: session.snapshots.source.isStreamVisible)
         try collector.sendHeartbeatIfDue { try session.catalog.connection.executeScript($0) }
         try checkForMissingChangesIfDue(session)
         try collector.repeatUntilFull(
             step: { try session.processNextRowOrMessage(position: &position, waiting: $0) },
             isUrgent: { session.isServerWaiting })
-        session.recordProgress(in: &position)
+        session.snapshots.recordProgress(in: &position)
         try confirmStoredPosition()
         if session.isServerWaiting, !advancesSlot { try probeServer() }
     }
 
     private func connect() throws -> CaptureSession {
         let session = try CaptureSession(
-            writer: writer, warnings: warnings, context: context,
+            writer: writer, checks: requester, context: context,
             cancellation: collector.cancellation,
             position: &position)
         context.log.info("captureStarted", ["lsn": position.commit ?? .zero])
         self.session = session
-        nextCheck = session.stream == nil ? .zero : context.uptime + checkInterval
+        nextCheck = session.stream == nil ? .zero : context.uptime + checkInterval(after: .zero)
         return session
     }
 
-    private var checkInterval: Duration {
-        max(idleInterval * Self.idleIntervalsPerCheck, .seconds(1))
+    private func checkInterval(after duration: Duration) -> Duration {
+        let longest = idleInterval * Self.idleIntervalsPerCheck
+        return max(min(duration * Self.checkPauseFactor, longest), idleInterval, .seconds(1))
     }
 
     /// Checks the catalog periodically, because the stream does not report DDL.
     private func checkForMissingChangesIfDue(_ session: CaptureSession) throws {
-        guard context.uptime >= nextCheck else { return }
+        let start = context.uptime
+        guard start >= nextCheck else { return }
         try session.checkForMissingChangesUnlessLocked(position: &position)
-        nextCheck = context.uptime + checkInterval
+        nextCheck = context.uptime + checkInterval(after: context.uptime - start)
     }
 
     /// Returns the batch's events, followed by the current offset. If there are no events, this method periodically
     /// returns only the offset, so that the slot advances even while the captured tables are idle.
     private func finishBatch() -> [SourceRecord] {
+        let isOffsetRequested = requester.finishBatch(snapshots: position.snapshots)
+        if isOffsetRequested { context.requestCommit() }
         let isUrgent = session?.isServerWaiting == true
         session?.isServerWaiting = false
         position.lossWarnings = LossWarnings(in: warnings)
+        position.verifiedTables = requester.stored
         let isDue =
-            isUrgent || position.snapshots != reported.position?.snapshots
-            || position.tables != reported.position?.tables
+            isUrgent || isOffsetRequested || position.snapshots != reported.position?.snapshots
+            || position.verifiedTables != reported.position?.verifiedTables
             || position.lossWarnings != reported.position?.lossWarnings
             || context.uptime - reported.time >= idleInterval
         guard !writer.events.records.isEmpty || (isDue && position != reported.position) else {

@@ -6,8 +6,6 @@ internal import SQLClient
 
 /// A reader that gives the verification access to the tables that `PostgresConnector` captures. The reader reads each
 /// table with one query, so that a fault in the paging of snapshots cannot hide the same rows from the verification.
-///
-/// The locator of a row is its key as a SQL row constructor, such as `('7', 'north')`.
 final class PostgresTableReader: CapturedTableReader {
     private typealias Keys = PostgresKeys
 
@@ -19,6 +17,8 @@ final class PostgresTableReader: CapturedTableReader {
     private let catalog: PostgresCatalog
     private let writer: PostgresEventWriter
     private let placeholder: ToastPlaceholder
+    /// The connection for table scans, or nil if the last scan has failed and may have left its query open.
+    private var scanCatalog: PostgresCatalog?
     private var knownTables: [String: PostgresCatalog.Table] = [:]
     private var mark = LSN.zero
 
@@ -37,7 +37,9 @@ final class PostgresTableReader: CapturedTableReader {
         let tables = try runCancellable { try catalog.tablesWithEvents(among: catalog.tables()) }
         knownTables = Dictionary(tables.map { ($0.name.description, $0) }) { first, _ in first }
         return tables.filter { $0.name.description != settings.signalTable }.map {
-            CapturedTableDescription(name: $0.name.description, estimatedRows: $0.estimatedRows)
+            CapturedTableDescription(
+                name: $0.name.description, topic: settings.common.topic(of: $0.name),
+                estimatedRows: $0.estimatedRows)
         }
     }
 
@@ -45,15 +47,31 @@ final class PostgresTableReader: CapturedTableReader {
         try runCancellable {
             let table = try requireTable(name)
             var first: ConnectRecord?
-            try read(table, limit: .rows(1)) { event, _ in first = event }
+            try read(table, limit: .rows(1)) { first = $0 }
             return try first ?? eventWithoutValues(of: table)
         }
     }
 
-    func readRows(of name: String, _ receive: (ConnectRecord, String) throws -> Void)
+    func readRows(of name: String, _ receive: (ConnectRecord) throws -> Void)
         throws(ConnectError)
     {
         try runCancellable { try read(requireTable(name), limit: .wholeTable, receive) }
+    }
+
+    func isBlocked(_ name: String) throws(ConnectError) -> Bool {
+        try runCancellable {
+            let probe = "SELECT FROM \(try requireTable(name).relationSQL) LIMIT 0"
+            do {
+                try catalog.inTransaction {
+                    try catalog.connection.executeScript("SET LOCAL lock_timeout = 100; " + probe)
+                }
+                return false
+            } catch let error as SQLError
+                where error.sqlState == PostgresCatalog.lockNotAvailableState
+            {
+                return true
+            }
+        }
     }
 
     func missingValuesCause(in name: String) -> String? {
@@ -85,38 +103,6 @@ final class PostgresTableReader: CapturedTableReader {
             && (settings[Keys.snapshotMode] == .initialOnly || position.commit ?? .zero >= mark)
     }
 
-    func checkSnapshotsCanBeRequested() throws(ConnectError) { _ = try runCancellable(signalTable) }
-
-    func requestSnapshot(of name: String, rows: RowSelection) throws(ConnectError) {
-        try runCancellable {
-            let columns = try catalog.definition(ofTable: requireTable(name).id).orderingKey
-            let signal = RepairSignal(
-                table: name, key: columns.map(SQLProduct.postgres.quoted), rows: rows)
-            let table = try signalTable().sql
-            try settings.address.explainingPermissionErrors(
-                in: {
-                    try catalog.connection.execute(signal.insertion(into: table))
-                }, remedy: { "Run GRANT INSERT ON \(table) TO \($0)." })
-        }
-    }
-
-    /// Returns the signal table. Throws if the connector would not receive a row that is inserted into the table.
-    private func signalTable() throws -> TableName {
-        let published = try catalog.publishedTables(settings[Keys.publication])
-        guard settings[Keys.snapshotMode] != .initialOnly,
-            let table = published.first(where: { $0.description == settings.signalTable })
-        else {
-            throw ConnectError(
-                .failed,
-                "A repair needs a signal table, but the connector does not stream changes from such a table.",
-                remedy:
-                    "Create a table with the columns id, type and data, add it to the publication, "
-                    + "and name it in signal.data.collection."
-            )
-        }
-        return table
-    }
-
     private func runCancellable<Result>(_ body: () throws -> Result) throws(ConnectError) -> Result
     {
         try context.interruption.runCancellable(cancellation, during: body)
@@ -127,13 +113,17 @@ final class PostgresTableReader: CapturedTableReader {
         return table
     }
 
-    /// Reads the rows of a table with one query, and passes the event and the locator of each row to `receive`.
+    /// Reads the rows of a table with one query, and passes the event of each row to `receive`.
     private func read(
         _ table: PostgresCatalog.Table, limit: SnapshotReader.Limit,
-        _ receive: (ConnectRecord, String) throws -> Void
+        _ receive: (ConnectRecord) throws -> Void
     ) throws {
+        let connection =
+            try scanCatalog.take()
+            ?? PostgresCatalog(settings, warnings: catalog.warnings, cancellation: cancellation)
+        writer.events.now = context.currentTimeMillis
         let reader = try SnapshotReader(
-            SnapshotRequest(.incremental), tables: [table], exported: nil, catalog: catalog,
+            SnapshotRequest(.incremental), tables: [table], exported: nil, catalog: connection,
             writer: writer)
         reader.limit = limit
         guard try reader.lockTables() == nil else {
@@ -141,16 +131,12 @@ final class PostgresTableReader: CapturedTableReader {
                 .failed, "DDL has changed the table \(table.name) during the verification.",
                 remedy: "Repeat the verification.")
         }
-        while true {
-            // The reader is one row ahead, so its cursor holds the key of the row whose event the next call writes.
-            let key = reader.progress?.cursor?.key ?? []
-            let step = try reader.readNextRow(timeout: Self.readTimeout)
-            if let event = writer.events.records.popLast()?.record {
-                try receive(
-                    event, "(\(key.map(SQLProduct.postgres.literal).joined(separator: ", ")))")
-            }
-            if case .finished = step { return }
+        var isFinished = false
+        while !isFinished {
+            isFinished = try reader.writeNextRows(waiting: Self.readTimeout) == nil
+            if let event = writer.events.records.popLast()?.record { try receive(event) }
         }
+        scanCatalog = connection
     }
 
     /// Returns a snapshot event in which each column is null, or has a substitute value if it is NOT NULL.
@@ -162,7 +148,9 @@ final class PostgresTableReader: CapturedTableReader {
         let row = try captured.row(
             Tuple(cells: relation.columns.map { _ in .null }), in: [], isOld: true)
         let source = writer.sourceField(
-            EventSource(marker: .incremental, time: 0, lsn: .zero), table: table.name)
+            EventSource(
+                marker: .incremental, time: writer.events.now &* 1_000,
+                lsn: .zero), table: table.name)
         writer.events.write(.read, to: captured.events, rows: (nil, row), blocks: (source, .null))
         guard let event = writer.events.records.popLast()?.record else {
             throw PostgresConnection.unexpectedResult

@@ -2,6 +2,7 @@ import ConnectAPI
 import ConnectCapture
 import ConnectDatabase
 import Model
+import ConnectVerification
 import Testing
 
 @testable import ConnectMySQL
@@ -107,15 +108,20 @@ import Testing
 
     @Test func `a warning about lost rows is restored from the offset until it is cleared`() throws
     {
-        let (first, second) = (try DecoderFixture(), try DecoderFixture())
-        try first.decode([.gtid(1), .query("ALTER TABLE items DROP PARTITION p0")])
+        let first = try DecoderFixture(["event.processing.failure.handling.mode": "warn"])
+        let second = try DecoderFixture()
+        try first.decode(transaction(1, .map(), .insert([1], present: 0)))
         first.position.lossWarnings = LossWarnings(in: first.warnings)
         let stored = try BinlogPosition(first.position.offset).lossWarnings
-        stored.restore(to: second.warnings, settings: second.writer.settings.common)
+        stored.restore(to: second.warnings)
         #expect(second.warnings.texts.joined().contains("shop.items"))
         #expect(LossWarnings(in: second.warnings) == stored)
-        #expect(!LossWarnings.clear(second.warnings, ifRequestedBy: ["1", "log", ""]))
-        #expect(LossWarnings.clear(second.warnings, ifRequestedBy: ["2", "clear-warnings", ""]))
+        let checks = second.writer.events.checks
+        #expect(
+            !LossWarnings.clear(second.warnings, checks: checks, ifRequestedBy: ["1", "log", ""]))
+        #expect(
+            LossWarnings.clear(
+                second.warnings, checks: checks, ifRequestedBy: ["2", "clear-warnings", ""]))
         #expect(second.warnings.texts.isEmpty)
     }
 
@@ -138,32 +144,39 @@ import Testing
         }
     }
 
-    @Test func `a rename adds a table only if the table's rows are in no topic`() throws {
+    @Test func `a statement requests a check of each captured table that it may have changed`()
+        throws
+    {
         let cases: [(String, [String])] = [
-            ("RENAME TABLE other.a TO a", ["shop.a"]), ("RENAME TABLE items TO a", []),
-            ("RENAME TABLE other.a TO a, a TO b", ["shop.b"]),
-            ("RENAME TABLE items TO a, a TO b", []),
-            ("RENAME TABLE items TO other.old, other.copy TO items", []),
+            ("RENAME TABLE other.a TO a", ["shop.a"]), ("TRUNCATE items", ["shop.items"]),
+            ("RENAME TABLE items TO other.old, other.copy TO items", ["shop.items"]),
+            ("ALTER TABLE other.a EXCHANGE PARTITION p0 WITH TABLE items", ["shop.items"]),
+            ("ALTER TABLE other.a ADD b int", []),
         ]
-        for (statement, added) in cases {
+        for (statement, tables) in cases {
             let fixture = try DecoderFixture(["database.include.list": "shop"])
             try fixture.decode([.gtid(1), .query(statement)])
-            #expect(fixture.position.scope.addedTables == added, "\(statement)")
+            let due = fixture.writer.events.checks.withState {
+                $0.ledger.dueTables(now: 0, interval: 0)
+            }
+            #expect(due == tables, "\(statement)")
         }
     }
 
-    @Test func `the offset lists a table to which DDL has added a cascading foreign key`() throws {
-        let cases = [
-            ("ON DELETE CASCADE", true), ("ON DELETE RESTRICT ON UPDATE SET NULL", true),
-            ("ON DELETE NO ACTION", false),
-        ]
-        for (action, cascades) in cases {
-            let fixture = try DecoderFixture()
-            let statement = "ALTER TABLE items ADD FOREIGN KEY (id) REFERENCES a (id) \(action)"
-            try fixture.decode([.gtid(1), .query(statement)])
-            let stored = try BinlogPosition(fixture.position.offset).scope.cascadingTables
-            #expect(stored == (cascades ? ["shop.items"] : []), "\(action)")
+    @Test func `a cascade reaches captured tables through uncaptured tables and through cycles`() {
+        let (a, b, c) = (
+            TableName(schema: "s", table: "a"), TableName(schema: "s", table: "b"), itemsName
+        )
+        let keys = [(a, b), (b, c), (c, b)].map {
+            CascadingKeys.Key(parent: $0, child: $1, cascadesDeletes: true, cascadesUpdates: false)
         }
+        let cascades = CascadingKeys(keys, captured: [a, c])
+        let affected = [
+            cascades.tablesAffected(by: .delete, of: a),
+            cascades.tablesAffected(by: .update, of: a),
+            cascades.tablesAffected(by: .delete, of: c),
+        ]
+        #expect(affected == [[c], [], [c]])
     }
 
     @Test func `rows have the columns that the DDL before them has defined`() throws {

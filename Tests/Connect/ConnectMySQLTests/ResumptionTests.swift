@@ -98,43 +98,6 @@ import Testing
                 "reset") == true)
     }
 
-    @Test func `a table that new filters add has a warning until a snapshot reads the table`()
-        throws
-    {
-        var scope = CaptureScope()
-        try scope.update(to: makeSettings(["table.include.list": "shop.other"]), captured: [])
-        try scope.update(
-            to: makeSettings(), captured: [itemsName, TableName(schema: "shop", table: "other")])
-        #expect(scope.addedTables == ["shop.items"])
-        try scope.snapshotCompleted(SnapshotRequest(.initial), settings: makeSettings())
-        #expect(scope.addedTables.isEmpty)
-    }
-
-    @Test func `a loss is confirmed only if a table has more rows than the stream has inserted`()
-        throws
-    {
-        let (narrow, wide) = (
-            try makeSettings(["table.include.list": "shop.other"]), try makeSettings()
-        )
-        let cases: [([MySQLSettings], rows: Int64?, isConfirmed: Bool)] = [
-            ([narrow, wide], 3, true), ([narrow, wide], 2, false), ([narrow, wide], nil, false),
-            ([wide, narrow, wide], 3, false),
-        ]
-        for (history, rows, isConfirmed) in cases {
-            var position = BinlogPosition()
-            position.coordinates = BinlogCoordinates(file: "binlog.000001")
-            for settings in history {
-                try position.scope.update(
-                    to: settings, captured: [itemsName].filter { try settings.captures($0) })
-            }
-            position.scope.recordInserts(2, into: "shop.items")
-            var scope = try BinlogPosition(position.offset).scope
-            scope.confirmLosses(rowCounts: rows.map { ["shop.items": $0] } ?? [:])
-            #expect(scope.addedTables == ["shop.items"])
-            #expect(scope.confirmedTables == (isConfirmed ? ["shop.items"] : []))
-        }
-    }
-
     @Test func `a snapshot after a grant reads only the tables that the history lacks`() throws {
         let (settings, hidden) = (try makeSettings(), TableName(schema: "shop", table: "a+b"))
         let revealed = try CaptureScope().revealedTables(
@@ -173,45 +136,5 @@ import Testing
         #expect(
             TableScan.condition(["a", "b"], isAtLeast: ["1", "2"])
                 == "(a > 1 OR (a = 1 AND b >= 2))")
-    }
-}
-
-@Suite struct MissingRowsCheckTests {
-    /// Returns whether the check fails at each position of a log that ends at 10 and then keeps growing.
-    private func failures(
-        at positions: [Int?], snapshots: [SnapshotRequest] = [], properties: [String: String] = [:]
-    ) throws -> [Bool] {
-        let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
-        warnings.set("missing", "Rows are missing.")
-        var check = MissingRowsCheck<Int>(
-            warningKinds: ["missing"], settings: try makeSettings(properties).common)
-        var logEnd = 0
-        return positions.map { position in
-            logEnd += 10
-            do {
-                try check.run(warnings, snapshots: snapshots, position: position) { logEnd }
-            } catch {
-                return true
-            }
-            return false
-        }
-    }
-
-    @Test func `missing rows fail the task once it has read the signals that were in the log`()
-        throws
-    {
-        #expect(try failures(at: [1, 9, 10]) == [false, false, true])
-        #expect(try failures(at: [nil]) == [true])
-    }
-
-    @Test func `a snapshot postpones the failure unless the snapshot is paused`() throws {
-        var request = SnapshotRequest(.incremental)
-        #expect(try failures(at: [10], snapshots: [request]) == [false])
-        request.isPaused = true
-        #expect(try failures(at: [10], snapshots: [request]) == [true])
-    }
-
-    @Test func `missing rows do not fail the task if the user has accepted them`() throws {
-        #expect(try failures(at: [10], properties: ["fail.on.missing.rows": "false"]) == [false])
     }
 }

@@ -16,20 +16,26 @@ struct TableComparisonTests {
         limits: ComparisonLimits, makeFile: @escaping TemporaryFileFactory
     ) throws -> (result: TableComparisonResult, partCount: Int) {
         let comparison = TableComparison(.tableToTopic, limits: limits, makeFile: makeFile)
-        let group = try comparison.addToGroup(table: "items", topic: "shop.items").group
+        let group = try comparison.addToGroup(table: "items", topic: "shop.items")
         for id: Int64 in 0..<3_000 where id % 10 != 2 {
             try comparison.add(
-                row(id, 2), from: TableRowOrigin(number: id, locator: "(\(id))"), to: group)
+                row(id, 2), to: group, payload: [9])
         }
         for version: Int64 in 1...2 {
             for id: Int64 in 0..<3_000 where id % 10 != 1 && (id % 10 != 3 || version == 1) {
                 let origin = TopicRecordOrigin(
                     partition: 0, offset: version * 3_000 + id, timestamp: 0, isInWindow: false)
-                try comparison.add(.write(row(id, version)), from: origin, to: group)
+                try comparison.add(
+                    .write(row(id, version)), from: origin, to: group, payload: [UInt8(version)])
             }
         }
-        var partCount = 0
-        return (try comparison.compare { _, _ in partCount += 1 }[0], partCount)
+        var (partCount, payloads) = (0, [[UInt8]: Int]())
+        let results = try comparison.compare(
+            onProgress: { _, _ in partCount += 1 },
+            onDifference: { payloads[$0.payload, default: 0] += 1 })
+        // A repair receives the table's row, or the latest record of a key that the table lacks.
+        #expect(payloads == [[9]: 600, [2]: 300])
+        return (results[0], partCount)
     }
 
     @Test
@@ -51,10 +57,6 @@ struct TableComparisonTests {
         for (result, _) in runs {
             #expect(result.counts == [.onlyInTable: 300, .onlyInTopic: 300, .different: 300])
             #expect(result.examples.prefix(4).map(\.key.description) == ["1", "2", "3", "11"])
-            let rows = result.repairableRows[0]
-            #expect(
-                rows?.locators == nil && rows?.firstLocator == "(1)"
-                    && rows?.lastLocator == "(2993)")
         }
     }
 
@@ -74,15 +76,15 @@ struct TableComparisonTests {
             try MemoryFileSystem().open("/rows", .create)
         }
         let groups = try ["equal", "duplicate", "skipped"].map {
-            try comparison.addToGroup(table: $0, topic: "t").group
+            try comparison.addToGroup(table: $0, topic: "t")
         }
         for group in groups + [groups[1]] {
-            try comparison.add(row(1, 1), from: TableRowOrigin(number: 1), to: group)
+            try comparison.add(row(1, 1), to: group)
             let origin = TopicRecordOrigin(partition: 0, offset: 0, timestamp: 0, isInWindow: false)
             try comparison.add(.write(row(1, 1)), from: origin, to: group)
         }
         comparison.countAsSkipped(1, in: groups[2], because: "The record is corrupt.")
-        let results = try comparison.compare { _, _ in }
+        let results = try comparison.compare(onProgress: { _, _ in })
         #expect(results.map(\.outcome) == [.equal, .different, .incomplete])
         let selections = [[], [results[0]], [results[0], results[2]], results]
         #expect(

@@ -85,7 +85,7 @@ class Examples(PagesTestCase):
         unpublished_insert = """ALTER PUBLICATION dbz_publication DROP TABLE orders; INSERT INTO orders VALUES (3);
             ALTER PUBLICATION dbz_publication ADD TABLE orders"""
         self.postgres.sql(unpublished_insert, "signal")
-        self.assertIn("id=3 is only in the table", self.connect("verify", "signal", "--repair"))
+        self.assertIn("written events for 1 row", self.connect("verify", "signal", "--repair"))
         self.worker.wait("signal", lambda: snapshot_ids() == [1, 2, 3], "the repair")
 
     def test_the_cloudevents_example_keeps_null_with_the_setting_that_the_warning_names(self):

@@ -1,5 +1,6 @@
 """Tests that `martlet connect verify` finds every difference between a table and its topic, and no false difference."""
 
+import json
 import signal
 import subprocess
 
@@ -13,7 +14,6 @@ from support.connect.debezium_sink import LARGE, SinkTestCase
 from support.connect.distributed import distributed_worker
 from support.schemas.serde_scenarios import REGISTRY_URL, start_registry
 
-SIGNALS = "CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32) NOT NULL, data varchar(2048));"
 TYPED = """CREATE TABLE items (id int PRIMARY KEY, amount numeric(10, 3), ratio float8, at timestamp, zoned timestamptz,
     day date, doc jsonb, data bytea, flag boolean, note text);"""
 TYPED_ROWS = r"""INSERT INTO items VALUES (10, 1.256, 0.1, '2020-02-29 01:02:03.456789', '2020-02-29 01:02:03+05',
@@ -33,13 +33,13 @@ class VerificationTestCase(SinkTestCase):
 
 
 class CapturedTables(VerificationTestCase):
-    def prepare_repairable(self, name, rows):
-        setup = ITEMS + SIGNALS + "CREATE PUBLICATION dbz_publication FOR TABLE items, signals;"
-        self.prepare(name, setup, rows, signal_data_collection="public.signals", incremental_snapshot_chunk_size=50)
+    def prepare_repairable(self, name, rows, **settings):
+        self.prepare(name, ITEMS + "CREATE PUBLICATION dbz_publication FOR TABLE items;", rows, **settings)
         self.start_streaming()
 
     def repaired_keys(self):
-        return [event["after"]["id"] for event in self.events() if event["source"]["snapshot"] == "incremental"]
+        events = [event for event in self.events() if event["source"]["snapshot"] == "incremental"]
+        return sorted((event["after"] or event["before"])["id"] for event in events)
 
     def test_connect_verify_finds_no_difference_between_a_table_and_its_copy_during_concurrent_writes(self):
         self.prepare_pipeline("busy", rows=300, incremental_snapshot_chunk_size=20)
@@ -59,19 +59,71 @@ class CapturedTables(VerificationTestCase):
         report = run(*self.verify_command(), check=False)
         self.assertRegex(report.stdout, r"public.items +gaps.public.items +different +200 +1 +1 +2 +0 +0\n")
         self.assertIn("id=51 differs in version", report.stdout)
-        self.assertTrue(self.assert_findings({**changed, "id=7": "onlyInTopic"}, "--repair")["isSnapshotRequested"])
-        self.assert_findings({"id=7": "onlyInTopic"})
-        self.assertEqual(self.repaired_keys(), [0, 51, 200])
-        self.produce('{"id":7}', None)
-        self.assert_findings({})
+        self.assert_findings({**changed, "id=7": "onlyInTopic"})
+        self.assert_repairs(4)
+        self.assertEqual(self.repaired_keys(), [0, 7, 51, 200])
+        deletion, tombstone = (record for record in self.reader.read(self.topic)[200:] if record.key() == b'{"id":7}')
+        event = json.loads(deletion.value())
+        self.assertEqual((event["op"], event["before"], event["after"]), ("d", {"id": 7, "version": 0}, None))
+        self.assertGreater(event["source"]["ts_ms"], self.events()[0]["source"]["ts_ms"])
+        self.assertIsNone(tombstone.value())
 
-    def test_connect_verify_repairs_a_whole_key_range_with_one_snapshot_if_many_rows_differ(self):
-        self.prepare_repairable("range", rows=400)
+    def test_the_status_and_the_metrics_show_the_differing_rows_until_a_repair_has_removed_them(self):
+        self.prepare_repairable("shown", rows=400)
+        self.wait_for_tables({"public.items": "VERIFIED"})
         self.change_without_events("UPDATE items SET version = 1 WHERE id BETWEEN 100 AND 320 AND id % 2 = 0")
-        (table,) = self.verify("--repair")["tables"]
-        self.assertEqual((table["findings"]["different"], len(table["examples"])), (111, 20))
-        self.assert_findings({})
-        self.assertEqual(self.repaired_keys(), list(range(100, 321)))
+        self.wait_for_tables({"public.items": "DIFFERS"})
+        labels = 'connector="shown",table="public.items"'
+        self.assertIn(f"kafka_connect_source_table_differing_rows{{{labels}}} 111", self.worker.metrics())
+        self.assertIn(f'source_table_verification_state{{{labels},state="differs"}} 1', self.worker.metrics())
+        report = run("connect", "status", "shown", "--url", self.worker.url).stdout
+        self.assertRegex(report, r"(?s)public.items +DIFFERS +20\S+ +111\n.*differs from its topic in 111 rows")
+        self.assert_repairs(111)
+        self.assertEqual(self.repaired_keys(), list(range(100, 321, 2)))
+        self.wait_for_tables({"public.items": "VERIFIED"})
+        # A restarted task does not read a verified table again.
+        verified = self.tables()
+        stored = f':{verified["public.items"]["checked_at"]}:0:"'
+        self.wait(lambda: stored in self.worker.offset(self.name)["verified_tables"], "the stored result")
+        self.stop_connector()
+        self.resume_connector()
+        self.sql("INSERT INTO items VALUES (1000)")
+        self.assert_converges()
+        self.assertEqual(self.tables(), verified)
+
+    def test_scheduled_checks_repair_a_topic_but_keep_the_keys_of_another_connector(self):
+        self.prepare_repairable("scheduled", rows=2, verification_mode="repair", verification_interval_ms=500)
+        self.wait_for_tables({"public.items": "VERIFIED"})
+        foreign = {"before": None, "after": {"id": 9, "version": 0}, "source": {"connector": "x", "name": "other"}}
+        self.produce('{"id":9}', json.dumps(foreign))
+        self.produce('{"id":1}', None)
+        self.wait(lambda: [record.key() for record in self.reader.read(self.topic)[4:]] == [b'{"id":1}'], "the repair")
+        self.wait_for_status("public.items differs from its topic in 1 row.")
+        self.assertEqual(self.replayed(), {1: 0, 2: 0, 9: 0})
+
+    def test_a_slow_background_check_gives_way_to_ddl(self):
+        self.prepare_repairable("slow", rows=6000, verification_max_rows_per_second=100)
+        scans = "SELECT count(*) FROM pg_locks WHERE relation = 'items'::regclass AND pid <> pg_backend_pid()"
+        self.wait(lambda: self.sql(scans) == [["1"]], "the scan")
+        self.sql("SET lock_timeout = '30s'; ALTER TABLE items ADD note text")
+        self.wait(lambda: "DDL was waiting" in self.worker.log(), "the log entry")
+        self.assertEqual(self.tables()["public.items"]["state"], "CHECKING")
+
+    def test_a_commit_that_is_streamed_but_not_yet_visible_is_not_a_difference(self):
+        self.prepare_repairable("invisible", rows=1, verification_mode="off")
+        reset = "ALTER SYSTEM RESET synchronous_standby_names; SELECT pg_reload_conf()"
+        self.addCleanup(self.sql, reset)
+        self.sql("ALTER SYSTEM SET synchronous_standby_names = 'absent'; SELECT pg_reload_conf()")
+        eventually(lambda: self.sql("SHOW synchronous_standby_names") == [["absent"]], "the setting")
+        writer = subprocess.Popen([*self.postgres.client("invisible"), "-c", "UPDATE items SET version = 1"])
+        self.wait(lambda: self.replayed() == {1: 1}, "the update")
+        path = "/connectors/invisible/verification"
+        self.worker.request("POST", path, {"repair": True})
+        eventually(lambda: "transactions are visible" in str(self.worker.request("GET", path)), "the wait")
+        self.sql(reset)
+        self.assertEqual(writer.wait(120), 0)
+        self.assert_repairs(0)
+        self.assertEqual(len(self.events()), 2)
 
     def test_connect_verify_ignores_the_metadata_that_transforms_add_to_flattened_records(self):
         self.prepare(
@@ -158,6 +210,7 @@ class CapturedTables(VerificationTestCase):
         self.assert_findings({})
         self.sql("INSERT INTO items VALUES (2)")
         self.assert_verify_fails("it is paused or stopped")
+        self.assert_verify_fails("Only a running task", "--repair")
 
     def test_connect_verify_fails_if_the_table_is_unknown_or_the_connector_or_repair_is_not_supported(self):
         self.prepare_pipeline("refused", rows=1)
@@ -165,7 +218,6 @@ class CapturedTables(VerificationTestCase):
         self.start_sink()
         self.create("file", {"connector.class": "FileStreamSink", "topics": "none", "file": self.directory + "/out"})
         self.assert_verify_fails("no table named items", "--table", "items")
-        self.assert_verify_fails("signal.data.collection", "--repair")
         self.assert_verify_fails("reset its offsets", "--repair", name="refused-sink")
         self.assert_verify_fails("cannot be verified", name="file")
         self.assert_verify_fails("not found", name="missing")
@@ -311,3 +363,6 @@ class WorkerCluster(VerificationTestCase):
             self.worker = worker
             self.assert_findings({"id=10": "different amount"})
             self.assert_findings({'id="5"': "onlyInTopic"}, name="avro-sink")
+        self.change_without_events("DELETE FROM items WHERE id = 6")
+        self.assert_repairs(2)
+        self.assert_copied("SELECT id, amount FROM items WHERE id <> 5 ORDER BY id")

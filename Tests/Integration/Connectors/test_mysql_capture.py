@@ -233,8 +233,9 @@ class Snapshots:
         self.sql("""SET sql_log_bin = 0; UPDATE items SET version = 5 WHERE id = 60; INSERT INTO items VALUES (200, 0);
             DELETE FROM items WHERE id = 70""")
         findings = {"id=60": "different version", "id=70": "onlyInTopic", "id=200": "onlyInTable"}
-        self.assert_findings(findings, "--table", "gaps.items", "--repair")
-        self.assert_findings({"id=70": "onlyInTopic"}, "--table", "gaps.items")
+        self.assert_findings(findings, "--table", "gaps.items")
+        self.assert_repairs(3, "--table", "gaps.items")
+        self.assert_converges()
 
 
 class Streaming:

@@ -310,17 +310,6 @@ class BadInput:
         self.sql("SET binlog_format = STATEMENT; UPDATE sums s RIGHT JOIN items i USING (id) SET i.version = 1")
         self.assert_fails("checksums.items", "binlog_format")
 
-    def test_the_status_warns_if_a_logged_statement_may_change_a_captured_table_through_a_trigger(self):
-        setup = (
-            ITEMS
-            + """CREATE TABLE other (id int);
-            CREATE TRIGGER copies AFTER INSERT ON other FOR EACH ROW INSERT INTO items (id) VALUES (NEW.id);"""
-        )
-        self.prepare("triggered", setup, table_include_list="triggered.items")
-        self.start_streaming()
-        self.sql("SET binlog_format = STATEMENT; INSERT INTO other VALUES (1)")
-        self.wait_for_warning("binlog_format")
-
     def test_the_task_fails_if_a_session_logs_only_some_columns_of_a_row(self):
         self.prepare("partial", rows=1)
         self.start_streaming()
@@ -403,56 +392,27 @@ class BadInput:
         self.start()
         self.wait_for_status("retrying", setting)
 
-    def test_the_status_warns_of_each_statement_that_changes_rows_without_row_events(self):
-        setup = """CREATE TABLE items (id int PRIMARY KEY); CREATE TABLE dropped (id int PRIMARY KEY);
-            CREATE TABLE parted (id int PRIMARY KEY) PARTITION BY HASH (id) PARTITIONS 2;
-            CREATE TABLE listed (id int PRIMARY KEY) PARTITION BY LIST (id) (PARTITION p0 VALUES IN (1, 2));
-            CREATE TABLE test.arrived (id int PRIMARY KEY);"""
-        self.prepare("silent", setup, rows=1)
-        self.start_streaming()
-        self.assertEqual(self.worker.warnings(self.name), "")
-        for table, statement in {
-            "items": "TRUNCATE items",
-            "dropped": "DROP TABLE dropped",
-            "parted": "ALTER TABLE parted TRUNCATE PARTITION p0",
-            "listed": "ALTER TABLE listed REORGANIZE PARTITION p0 INTO (PARTITION p0 VALUES IN (1))",
-            "arrived": "RENAME TABLE test.arrived TO arrived",
-        }.items():
-            with self.subTest(statement):
-                self.sql(statement)
-                self.wait_for_warning(f"silent.{table}")
-
     def test_a_warning_about_lost_rows_survives_restarts_until_a_signal_clears_it(self):
         self.prepare("lasting", ITEMS + SIGNALS, rows=1, signal_data_collection="lasting.signals")
         self.start_streaming()
-        self.sql("TRUNCATE items")
+        self.sql("DROP TABLE items")
+        self.wait_for_warning("lasting.items was dropped")
         self.wait_until_committed()
+        self.wait(lambda: "warnings" in self.worker.offset(self.name), "the stored warning")
         self.restart_worker()
         self.start()
-        self.wait_for_warning("lasting.items was truncated")
+        self.wait_for_warning("lasting.items was dropped")
         self.sql("INSERT INTO signals VALUES ('1', 'clear-warnings', NULL)")
         self.wait_until_committed()
         self.assertEqual(self.worker.warnings(self.name), "")
         self.assertNotIn("warnings", self.worker.offset(self.name))
 
     def test_the_status_warns_of_tables_and_filters_that_make_the_events_incomplete(self):
-        tables = """CREATE TABLE children (id int, FOREIGN KEY (id) REFERENCES items (id) ON DELETE CASCADE);
-            CREATE TABLE plain (id int PRIMARY KEY) ENGINE = MyISAM;"""
-        self.prepare("risky", ITEMS + tables, table_include_list="risky.items,risky.children,risky.plain,risky.absent")
+        tables = "CREATE TABLE plain (id int PRIMARY KEY) ENGINE = MyISAM;"
+        self.prepare("risky", ITEMS + tables, table_include_list="risky.items,risky.plain,risky.absent")
         self.start_streaming()
-        for table in "children", "plain", "absent":
+        for table in "plain", "absent":
             self.wait_for_warning(f"risky.{table}")
-
-    def test_the_status_warns_of_a_new_cascading_foreign_key_even_after_the_key_is_dropped(self):
-        self.prepare("linked", ITEMS + "CREATE TABLE children (id int PRIMARY KEY);")
-        self.start_streaming()
-        self.sql("ALTER TABLE children ADD CONSTRAINT parent FOREIGN KEY (id) REFERENCES items (id) ON DELETE CASCADE")
-        self.wait_for_warning("binlog: linked.children")
-        self.wait_until_committed()
-        self.stop_connector()
-        self.sql("ALTER TABLE children DROP FOREIGN KEY parent")
-        self.resume_connector()
-        self.wait_for_warning("linked.children had a foreign key")
 
     def test_the_status_warns_if_the_catalog_may_have_replaced_the_labels_of_an_enum(self):
         self.set_global("binlog_row_metadata", "MINIMAL")
@@ -471,72 +431,6 @@ class BadInput:
             self.server.process.send_signal(signal.SIGCONT)
         self.sql(insert([1]))
         self.assert_changes([("c", 1)])
-
-    def test_the_task_fails_until_a_snapshot_has_read_the_rows_of_a_newly_included_table(self):
-        setup = ITEMS + SIGNALS + "CREATE TABLE vacant (id int);"
-        self.prepare(
-            "widened", setup, 1, table_include_list="widened.signals", signal_data_collection="widened.signals"
-        )
-        self.start_streaming()
-        self.reconfigure(table_include_list="widened.signals,widened.items,widened.vacant")
-        self.assert_fails("have no events: widened.items. ", "fail.on.missing.rows=false")
-        self.sql(self.snapshot_signal())
-        self.wait_for_recovery()
-        self.sql(insert([2]))
-        self.assert_converges()
-        self.assert_no_duplicates()
-        self.wait(lambda: not self.worker.warnings(self.name), "the end of the warning")
-
-    def test_a_table_that_is_renamed_into_the_captured_tables_fails_the_task_unless_a_setting_accepts_it(self):
-        self.prepare("moved", "CREATE TABLE test.moving (id int PRIMARY KEY); INSERT INTO test.moving VALUES (1);")
-        self.start_streaming()
-        self.sql("RENAME TABLE test.moving TO items")
-        self.assert_fails("have no events: moved.items. ")
-        self.reconfigure(fail_on_missing_rows="false")
-        self.wait_for_recovery()
-        self.wait_for_warning("have no events: moved.items. ")
-        self.sql(insert([2]))
-        self.assert_changes([("c", 2)])
-
-    def test_the_task_fails_again_if_the_filters_exclude_and_then_include_a_table_that_lacks_rows(self):
-        self.prepare("reverted", ITEMS + SIGNALS, 1, table_include_list="reverted.signals")
-        self.start_streaming()
-        self.reconfigure(table_include_list="reverted.signals,reverted.items")
-        self.assert_fails("have no events: reverted.items. ")
-        self.reconfigure()
-        self.wait_for_recovery()
-        self.sql(insert([2]))
-        self.wait_until_committed()
-        self.reconfigure(table_include_list="reverted.signals,reverted.items")
-        self.assert_fails("have no events: reverted.items. ")
-
-    def test_a_captured_table_that_is_renamed_through_temporary_names_does_not_fail_the_task(self):
-        self.prepare("detour", rows=1, table_include_list="detour.items,detour.first,detour.second")
-        self.start_streaming()
-        self.sql("""RENAME TABLE items TO tmp, tmp TO first; RENAME TABLE first TO test.detour;
-            RENAME TABLE test.detour TO test.tmp; RENAME TABLE test.tmp TO second""")
-        self.wait_for_warning("may have rows without events: detour.second. ")
-        for key in 2, 3:
-            self.sql(f"INSERT INTO second (id) VALUES ({key})")
-            self.wait_until_committed()
-        self.assertNotIn("earlier rows have no events", self.status())
-
-    def test_added_tables_whose_rows_all_have_events_cause_only_a_warning(self):
-        setup = ITEMS + "CREATE TABLE vacant (id int PRIMARY KEY); CREATE TABLE copy LIKE items;"
-        self.prepare("unsure", setup, 1, table_include_list="unsure.items,unsure.renamed")
-        self.start_streaming()
-        self.stop_connector()
-        self.sql("""CREATE TABLE created (id int PRIMARY KEY); INSERT INTO created VALUES (1), (2);
-            RENAME TABLE vacant TO renamed; INSERT INTO renamed VALUES (1);
-            INSERT INTO copy SELECT * FROM items; RENAME TABLE items TO old; RENAME TABLE copy TO items""")
-        self.reconfigure(table_include_list="unsure.items,unsure.renamed,unsure.created")
-        self.resume_connector()
-        self.wait_for_warning("may have rows without events: unsure.created, unsure.renamed. ")
-        for key in 2, 3:
-            self.sql(insert([key]))
-            self.wait_until_committed()
-        self.assert_converges()
-        self.assertNotIn("earlier rows have no events", self.status())
 
     def test_the_connector_uses_tls_only_if_the_servers_certificate_is_trusted(self):
         self.server = self.start_server(1)
@@ -646,4 +540,4 @@ class WithMariaDB(Failover, BadInput, BinlogTestCase):
             ROLLBACK TO s; COMMIT""")
         self.wait_for_warning("rolled back")
         self.sql("CREATE OR REPLACE TABLE items (id int PRIMARY KEY)")
-        self.wait_for_warning("removed rows of undone.items")
+        self.wait_for_warning("undone.items differs from its topic")

@@ -28,9 +28,9 @@ class Examples(DocumentedWorkerTestCase):
         server.sql(block(PAGE, "sql", "execute-snapshot"))
         self.worker.wait(name, lambda: changes()[2:] == [("r", rows[0]), ("r", rows[1])], "the second snapshot")
         server.sql("SET sql_log_bin = 0; INSERT INTO orders (id) VALUES (3)", "shop")
-        self.assertIn("id=3 is only in the table", self.connect("verify", name, "--repair"))
+        self.assertIn("written events for 1 row", self.connect("verify", name, "--repair"))
         self.worker.wait(name, lambda: changes()[4:] == [("r", rows[2])], "the repair")
-        self.assertEqual(self.worker.warnings(name), "")
+        self.worker.wait(name, lambda: not self.worker.warnings(name), "the end of the warning")
 
     @needs_mysql
     def test_the_mysql_example_captures_snapshots_and_repairs_a_table_without_warnings(self):

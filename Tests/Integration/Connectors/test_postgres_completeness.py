@@ -109,9 +109,6 @@ class Publications(CaptureTestCase):
         self.sql(statements)
         self.resume_connector()
 
-    def wait_for_check_of(self, table):
-        self.wait(lambda: f'"public.{table}"' in self.worker.offset(self.name)["captured_tables"], "the check")
-
     def test_connector_warns_about_each_kind_of_change_that_its_publication_omits(self):
         self.prepare_publication(
             "omitting",
@@ -127,34 +124,21 @@ class Publications(CaptureTestCase):
             "receives no signals",
         )
 
-    def test_connector_warns_until_the_next_snapshot_if_a_table_was_temporarily_removed_from_the_publication(self):
-        self.prepare_publication("readded", "FOR TABLE items, signals")
-        self.start_streaming()
-        self.while_stopped("""ALTER PUBLICATION dbz_publication DROP TABLE items; INSERT INTO items VALUES (4);
-            ALTER PUBLICATION dbz_publication ADD TABLE items""")
-        self.wait(lambda: "republished" in self.worker.offset(self.name)["captured_tables"], "the stored gap")
-        self.while_stopped("SELECT")
-        self.wait_for_status("did not always contain them: public.items.")
-        self.sql(SNAPSHOT % "items")
-        self.assert_converges()
-        eventually(lambda: "warnings" not in self.status(), self.status)
-
     def test_warnings_about_past_changes_survive_restarts_until_a_signal_clears_them(self):
         setup = (
             "CREATE TABLE prices (id int PRIMARY KEY, price numeric(5, 2)); CREATE TABLE dropped (id int PRIMARY KEY);"
         )
         self.prepare_publication("lasting", "FOR ALL TABLES", setup)
         self.start_streaming()
-        self.sql("TRUNCATE items; INSERT INTO prices VALUES (1, 'NaN'); DROP TABLE dropped")
-        texts = "public.items was truncated", "in public.prices.price", "no delete events: public.dropped"
+        self.sql("INSERT INTO prices VALUES (1, 'NaN'); DROP TABLE dropped")
+        texts = "in public.prices.price", "public.dropped was dropped"
         self.wait(
             lambda: all(text in self.worker.offset(self.name).get("warnings", "") for text in texts), "the offset"
         )
-        self.while_stopped("ALTER PUBLICATION dbz_publication SET (publish_via_partition_root = true)")
-        self.wait_for_status(*texts, "their publication was altered", "clear-warnings")
+        self.while_stopped("ALTER TABLE prices REPLICA IDENTITY FULL, DROP CONSTRAINT prices_pkey")
+        self.wait_for_status(*texts, "public.prices may be incomplete", "clear-warnings")
         self.sql("INSERT INTO signals (type) VALUES ('clear-warnings')")
         self.wait(lambda: "warnings" not in self.worker.offset(self.name), "the offset without warnings")
-        self.assertNotIn("republished", self.worker.offset(self.name)["captured_tables"])
         eventually(lambda: "warnings" not in self.status(), self.status)
 
     def test_connector_warns_that_it_cannot_capture_foreign_partitions_and_generated_columns(self):
@@ -169,60 +153,12 @@ class Publications(CaptureTestCase):
         self.start_streaming()
         self.wait_for_status("write no WAL: public.far.", "dbz_publication: public.items.twice.")
 
-    def test_connector_warns_if_the_publication_temporarily_excluded_deletes(self):
+    def test_the_status_shows_the_rows_that_were_deleted_while_the_publication_excluded_deletes(self):
         self.prepare_publication("toggled", "FOR ALL TABLES")
         self.start_streaming()
         self.sql("""BEGIN; ALTER PUBLICATION dbz_publication SET (publish = 'insert'); DELETE FROM items;
             ALTER PUBLICATION dbz_publication SET (publish = 'insert, update, delete, truncate'); COMMIT""")
-        self.wait_for_status("their publication was altered")
-
-    def test_connector_warns_about_ddl_that_changes_rows_without_change_events(self):
-        tables = "".join(
-            f"CREATE TABLE {name} (id int PRIMARY KEY); INSERT INTO {name} VALUES (1);"
-            for name in ("unlogged", "swapped", "dropped", "hidden")
-        )
-        self.prepare_publication(
-            "silent",
-            "FOR ALL TABLES WITH (publish_via_partition_root = true)",
-            setup=tables
-            + """CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
-            CREATE TABLE old_part PARTITION OF parts FOR VALUES FROM (10) TO (20);""",
-        )
-        self.config |= {"table.exclude.list": "public.hidden,public.old_part", "fail.on.missing.rows": "false"}
-        self.start_streaming()
-        self.while_stopped("""ALTER TABLE items ALTER version TYPE int USING version + 1;
-            ALTER TABLE unlogged SET UNLOGGED; INSERT INTO unlogged VALUES (2); ALTER TABLE unlogged SET LOGGED;
-            DROP TABLE swapped, dropped; CREATE TABLE swapped (id int PRIMARY KEY);
-            ALTER TABLE parts ATTACH PARTITION hidden FOR VALUES FROM (0) TO (10);
-            ALTER TABLE parts DETACH PARTITION old_part""")
-        self.wait_for_status(
-            "unlogged for a time: public.items, public.unlogged.",
-            "have replaced them: public.swapped.",
-            "attached or renamed: public.hidden.",
-            "no delete events: public.dropped, public.old_part.",
-        )
-
-    def test_connector_warns_if_a_table_had_another_name_or_schema_for_a_time(self):
-        self.prepare_publication("renamed", "FOR TABLES IN SCHEMA public", setup="CREATE SCHEMA other;")
-        self.start_streaming()
-        self.while_stopped("""ALTER TABLE items RENAME TO hidden; DELETE FROM hidden;
-            ALTER TABLE hidden RENAME TO items;
-            ALTER TABLE signals SET SCHEMA other; ALTER TABLE other.signals SET SCHEMA public""")
-        self.wait_for_status("another name or schema for a time: public.items, public.signals.")
-
-    def test_connector_warns_if_rows_were_removed_from_a_partition_or_an_unlogged_table_without_events(self):
-        self.prepare_publication(
-            "emptied",
-            "FOR ALL TABLES WITH (publish_via_partition_root = true)",
-            setup="""CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY LIST (id); CREATE TABLE never_used (id int);
-            CREATE TABLE one PARTITION OF parts FOR VALUES IN (1); CREATE TABLE two PARTITION OF parts DEFAULT;
-            INSERT INTO parts VALUES (1), (2);""",
-        )
-        self.start_streaming()
-        self.while_stopped("""TRUNCATE one, two; INSERT INTO parts VALUES (3);
-            ALTER TABLE never_used ALTER id TYPE bigint;
-            ALTER TABLE items SET UNLOGGED; DELETE FROM items; ALTER TABLE items SET LOGGED""")
-        self.wait_for_status("truncated without an event", "for a time: public.items, public.one, public.two.")
+        self.wait_for_status("public.items differs from its topic in 3 rows")
 
     def test_connector_warns_about_keys_that_do_not_identify_a_row(self):
         self.prepare_publication(
@@ -279,106 +215,6 @@ class Publications(CaptureTestCase):
         entries = "t1", "t2", "t3", "t4", "t5", "c1", "items.version", "c2"
         self.wait_for_status(*(f"have no effect: {entry}. " for entry in entries))
 
-    def assert_only_warns_of(self, tables):
-        self.wait_for_status(f"may have had rows before they were published, attached or renamed: {tables}.")
-        self.sql("CREATE TABLE later (id int PRIMARY KEY); INSERT INTO items VALUES (1000)")
-        self.wait_for_check_of("later")
-        self.assert_converges()
-        self.assertNotIn("they had rows", self.status())
-        self.assertNotIn("have rows, but", self.status())
-
-    def wait_for_horizon(self):
-        self.wait(lambda: "horizon" in self.worker.offset(self.name).get("captured_tables", ""), "the horizon")
-
-    def test_new_tables_that_the_connector_may_not_read_cause_only_a_warning(self):
-        self.prepare_publication(
-            "unreadable",
-            "FOR ALL TABLES WITH (publish_via_partition_root = true)",
-            setup="""CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
-            CREATE ROLE reader LOGIN REPLICATION PASSWORD 'pw'; GRANT SELECT ON items, signals, parts TO reader;""",
-        )
-        self.config |= {"database.user": "reader", "database.password": "pw", "table.include.list": "public..*"}
-        self.start_streaming()
-        self.wait_for_horizon()
-        self.sql("CREATE TABLE part PARTITION OF parts DEFAULT; CREATE UNLOGGED TABLE scratch (id int)")
-        self.assert_only_warns_of("public.part")
-
-    def test_tables_whose_rows_all_have_events_cause_only_a_warning(self):
-        self.prepare_publication(
-            "unsure",
-            "FOR ALL TABLES WITH (publish_via_partition_root = true)",
-            setup="""CREATE TABLE vacant (id int PRIMARY KEY); CREATE ROLE heir;
-            CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
-            CREATE TABLE part PARTITION OF parts DEFAULT; INSERT INTO parts VALUES (1);""",
-        )
-        self.config["table.exclude.list"] = "public.vacant"
-        self.start_streaming()
-        self.wait_for_horizon()
-        self.stop_connector()
-        self.sql("CREATE TABLE owned (id int PRIMARY KEY)")
-        self.sql("INSERT INTO owned VALUES (1); INSERT INTO vacant VALUES (1)")
-        self.sql("ALTER TABLE owned OWNER TO heir; ALTER TABLE part RENAME TO renamed")
-        self.worker.create(self.name, self.config | {"table.exclude.list": ""})
-        self.resume_connector()
-        self.assert_only_warns_of("public.owned, public.renamed, public.vacant")
-
-    def test_a_detached_partition_fails_the_task_only_after_a_row_is_written_to_it(self):
-        self.prepare_publication(
-            "detached",
-            "FOR TABLE items, signals, parts WITH (publish_via_partition_root = true)",
-            setup="""CREATE TABLE parts (id int PRIMARY KEY) PARTITION BY RANGE (id);
-            CREATE TABLE part PARTITION OF parts DEFAULT; INSERT INTO parts VALUES (1);""",
-        )
-        self.config["table.include.list"] = "public.items,public.part.*,public.later"
-        self.start_streaming()
-        self.wait_for_horizon()
-        self.while_stopped("INSERT INTO parts VALUES (2); ALTER TABLE parts DETACH PARTITION part")
-        self.wait_for_status("lacks them: public.part. Add the tables")
-        self.sql("VACUUM FULL part; CREATE TABLE later (id int PRIMARY KEY)")
-        self.wait_for_check_of("later")
-        self.while_stopped("INSERT INTO items VALUES (4)")
-        self.assert_converges()
-        self.assertNotIn("have rows, but", self.status())
-        self.sql("INSERT INTO part VALUES (3)")
-        self.wait_for_status("FAILED", "lacks them: public.part. Publish the tables")
-
-    def test_a_newly_included_table_fails_the_task_although_the_offset_cannot_list_all_tables(self):
-        tables = "".join(f"CREATE TABLE table_with_a_long_name_{n} (id int);" for n in range(330))
-        self.prepare_publication("numerous", "FOR ALL TABLES", tables)
-        self.config |= {"table.exclude.list": "public.items", "snapshot.include.collection.list": "public.signals"}
-        self.start_streaming()
-        self.wait_for_horizon()
-        self.assertNotIn("long_name", self.worker.offset(self.name)["captured_tables"])
-        self.worker.create(self.name, self.config | {"table.exclude.list": ""})
-        self.wait_for_status("FAILED", "they had rows before they were published, attached or renamed: public.items.")
-
-    def test_a_snapshot_repairs_a_newly_included_table_although_the_task_restarts_during_the_snapshot(self):
-        setup = """CREATE TABLE slow (id int PRIMARY KEY); INSERT INTO slow SELECT generate_series(1, 10000);
-            CREATE SEQUENCE gate; CREATE FUNCTION delay() RETURNS bool LANGUAGE plpgsql AS $$ BEGIN
-                IF (SELECT is_called FROM gate) THEN RETURN false; END IF;
-                PERFORM pg_sleep(0.05); RETURN true; END $$;"""
-        self.prepare_publication("interrupted", "FOR ALL TABLES", setup)
-        self.config |= {"table.exclude.list": "public.items", "max.batch.size": "1"}
-        self.config |= {"incremental.snapshot.chunk.size": "2", "snapshot.include.collection.list": "public.signals"}
-        self.start_streaming()
-        self.wait_for_horizon()
-        self.config["table.exclude.list"] = ""
-        self.worker.create(self.name, self.config)
-        self.wait_for_status("FAILED", "they had rows before they were published, attached or renamed: public.items.")
-        # The snapshot reads items, and then reads the second table slowly until the sequence is used.
-        condition = {"data-collection": "public.slow", "filter": "delay()"}
-        data = json.dumps({"data-collections": ["public.items", "public.slow"], "additional-conditions": [condition]})
-        self.sql(f"INSERT INTO signals (type, data) VALUES ('execute-snapshot', '{data}')")
-        eventually(
-            lambda: '"next":["public","slow"' in self.worker.offset(self.name).get("snapshot_requests", ""), self.status
-        )
-        self.stop_connector()
-        self.sql("SELECT nextval('gate')")
-        self.resume_connector()
-        self.assert_converges()
-        self.wait(lambda: "earlier_rows" not in self.worker.offset(self.name)["captured_tables"], "the repair")
-        self.wait(lambda: "they had rows" not in self.status(), "the end of the warning")
-
     def test_table_maintenance_and_new_tables_cause_no_warning_about_missing_change_events(self):
         self.prepare_publication("routine", "FOR TABLE items, signals")
         self.config["skipped.operations"] = "none"
@@ -388,7 +224,7 @@ class Publications(CaptureTestCase):
             GRANT SELECT ON items TO PUBLIC; VACUUM FULL pg_publication, pg_publication_rel;
             BEGIN; CREATE TABLE fresh (id int PRIMARY KEY); ALTER PUBLICATION dbz_publication ADD TABLE fresh; COMMIT;
             INSERT INTO fresh VALUES (1)""")
-        self.wait_for_check_of("fresh")
+        self.wait_for_tables({"public.fresh": "VERIFIED", "public.items": "VERIFIED"})
         self.assertNotIn("warnings", self.status())
 
 
@@ -453,7 +289,7 @@ class Sessions(CaptureTestCase):
         process = self.slot("active_pid")
         # The offset shows the new table after a periodic check, by which time the timeouts would have expired.
         self.sql("INSERT INTO items VALUES (2); CREATE TABLE later (id int PRIMARY KEY)")
-        self.wait(lambda: "later" in self.worker.offset(self.name)["captured_tables"], "the check")
+        self.wait(lambda: "later" in self.worker.offset(self.name)["verified_tables"], "the check")
         row = {"version": 0, "day": 18325, "data": "YWI=", "ratio": 0.123456789012345}
         self.assertEqual([event["after"] for event in self.events()], [{"id": 1, **row}, {"id": 2, **row}])
         self.assertEqual(self.slot("active_pid"), process)

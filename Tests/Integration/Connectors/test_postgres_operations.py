@@ -120,18 +120,20 @@ class Tables(CaptureTestCase):
         self.resume_connector()
         self.wait_for_status("lack the key column number")
 
-    def test_the_task_fails_until_a_snapshot_has_read_a_table_that_the_publication_lacked(self):
+    def test_the_status_shows_the_missing_rows_of_a_table_that_the_publication_lacked_until_a_snapshot_reads_them(self):
         self.prepare(
             "late", ITEMS + SIGNALS, publication_autocreate_mode="filtered", signal_data_collection="public.signals"
         )
         self.start_streaming()
         self.sql("CREATE TABLE added (id int PRIMARY KEY); INSERT INTO added VALUES (1); INSERT INTO items VALUES (1)")
-        self.wait_for_status("FAILED", "lacks them: public.added", "fail.on.missing.rows=false")
-        # The restarted task publishes the table, and fails again because of the table's first row.
-        self.wait_for_status("FAILED", "published, attached or renamed: public.added")
+        self.wait_for_status("lacks them: public.added", "public.added differs from its topic in 1 row.")
+        self.sql("INSERT INTO added VALUES (2)")
+        self.wait_for_status("public.added differs from its topic in 2 rows.")
+        # The restarted task publishes the table.
+        self.stop_connector()
+        self.resume_connector()
         self.sql("""INSERT INTO signals VALUES (1, 'execute-snapshot', '{"data-collections": ["public.added"]}')""")
-        eventually(lambda: self.reader.read("late.public.added"), self.status)
-        eventually(lambda: "attached or renamed" not in self.status(), self.status)
+        self.wait_for_tables({"public.added": "VERIFIED", "public.items": "VERIFIED"})
         self.sql("INSERT INTO items VALUES (2)")
         self.assert_converges()
         self.assert_no_duplicates()
@@ -144,8 +146,8 @@ class Tables(CaptureTestCase):
             c int GENERATED ALWAYS AS (b + 1) STORED, PRIMARY KEY (a, c)); INSERT INTO derived VALUES (1, 1);""",
         )
         self.start_streaming()
-        self.sql("TRUNCATE items")
-        self.wait_for_status("public.items was truncated", "no replica identity: public.bare", "generated column c")
+        self.sql("TRUNCATE bare")
+        self.wait_for_status("public.bare may be incomplete", "no replica identity: public.bare", "generated column c")
 
     def test_topic_routing_keeps_a_rows_events_in_one_topic_when_the_row_moves_between_table_partitions(self):
         self.prepare(

@@ -1,5 +1,6 @@
 package import ConnectAPI
-package import ConnectDatabase
+internal import ConnectDatabase
+package import ConnectVerification
 internal import SQLClient
 
 /// The origin of a streamed change in the database's log.
@@ -30,6 +31,8 @@ package final class EventWriter {
     package let settings: CaptureSettings
     package let describesTransactions: Bool
     package let partition: SourcePartition
+    /// The checks of the captured tables. A decoder requests a check if rows may have changed without events.
+    package let checks: TableChecks
     package var records: [SourceRecord] = []
     /// The processing time that the writer puts into new events, in milliseconds since 1970.
     package var now: Int64 = 0
@@ -46,6 +49,7 @@ package final class EventWriter {
     /// - Parameter connector: Debezium's name for the kind of database, such as `postgresql`.
     package init(_ settings: CaptureSettings, connector: String) {
         self.settings = settings
+        checks = TableChecks(settings.checkSettings)
         prefix = settings[CaptureKeys.topicPrefix]
         partition = ["server": .string(prefix)]
         writesTombstones = settings[CaptureKeys.writesTombstones]
@@ -135,17 +139,11 @@ package final class EventWriter {
                 + createHeaders)
     }
 
-    /// Writes a truncate event. If `skipped.operations` is not set, its default skips the event, and this method sets a
-    /// warning.
-    package func writeTruncation(of table: EventTable, origin: ChangeOrigin, warnings: TaskWarnings)
-    {
+    /// Writes a truncate event, unless `skipped.operations` contains the operation, as it does by default.
+    package func writeTruncation(of table: EventTable, origin: ChangeOrigin) {
         writeChange(.truncate, to: table, rows: (nil, nil), origin: origin)
-        guard settings.config.properties[CaptureKeys.skippedOperations.name] == nil else { return }
-        warnings.set(
-            "truncateSkipped", about: table.name.description,
-            "The table \(table.name) was truncated, but truncate events are skipped by default. Set "
-                + "skipped.operations=none to capture such events, or skipped.operations=t to silence this warning."
-        )
+        guard table.name.description != settings.signalTable else { return }
+        checks.request(of: table.name.description, because: "The table was truncated")
     }
 
     /// Starts to count the events of a new transaction.

@@ -1,5 +1,6 @@
 package import ConnectAPI
 package import ConnectDatabase
+package import ConnectVerification
 
 /// The settings that all change data capture connectors have, with Debezium's names and defaults. In MySQL and MariaDB,
 /// "schema" means the table's database.
@@ -114,9 +115,17 @@ package enum CaptureKeys {
         "event.converting.failure.handling.mode", default: .warn,
         "What the task does if a column's schema cannot represent a value. With warn or skip, the value becomes null."
     )
-    package static let failsOnMissingRows = ConfigKey.boolean(
-        "fail.on.missing.rows", default: true,
-        "Whether the task fails if a captured table is known to have rows without events. If false, the task warns."
+    package static let verificationMode = ConfigKey<TableChecks.Mode>.choice(
+        "verification.mode", default: .report,
+        "Whether the task compares tables with their topics in the background, and whether it repairs the topics."
+    )
+    package static let verificationInterval = ConfigKey.milliseconds(
+        "verification.interval.ms", default: 0,
+        "The time between the scheduled checks of a table. With 0, only DDL and similar events cause a check."
+    )
+    package static let verificationRate = ConfigKey.int(
+        "verification.max.rows.per.second", default: 10_000, in: 100...100_000_000,
+        "The maximum number of table rows and topic records that the background checks read in a second."
     )
     package static let schemaNames = ConfigKey<NameAdjustment>.choice(
         "schema.name.adjustment.mode", default: .unchanged,

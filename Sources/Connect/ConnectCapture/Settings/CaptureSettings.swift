@@ -1,5 +1,6 @@
 package import ConnectAPI
 package import ConnectDatabase
+internal import ConnectVerification
 package import SQLClient
 
 /// The parsed settings that all connectors have, including settings with variable names, such as
@@ -140,5 +141,18 @@ package final class CaptureSettings {
                 entry[colon...].dropFirst().trimmedAsInJava
             )
         }
+    }
+}
+
+extension CaptureSettings {
+    var checkSettings: TableChecks.Settings {
+        var result = TableChecks.Settings()
+        (result.mode, result.interval) = (
+            self[Keys.verificationMode], self[Keys.verificationInterval]
+        )
+        result.rowsPerSecond = self[Keys.verificationRate]
+        let hasEvent = !self[Keys.skippedOperations].contains("d")
+        result.deletions = (hasEvent, hasEvent && self[Keys.writesTombstones])
+        return result
     }
 }

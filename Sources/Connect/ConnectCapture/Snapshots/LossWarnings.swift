@@ -1,5 +1,6 @@
 package import ConnectAPI
 package import ConnectDatabase
+package import ConnectVerification
 internal import TextFormats
 
 /// The warnings about changes that are missing from the topics. A restarted task does not see the causes again, so each
@@ -9,17 +10,17 @@ package struct LossWarnings: Equatable {
     private static let clearSignal = "clear-warnings"
     private static let offsetKey = "warnings"
 
-    private static let commonKinds = ["snapshotFailed", "truncateSkipped", "valueReplacedByNull"]
-    private static let mySQLKinds = [
-        "changesLost", "changesSkipped", "commitsUnconfirmed", "definitionRecovered",
-        "eventSkipped", "foreignKeyDropped", "grantsChanged", "rowsChangedByDDL", "rowsRolledBack",
-        "statementLogged", "tableDropped",
+    /// The kinds of the warnings about changes that have no event or a wrong event. Each of them requests a check. The
+    /// warning remains even if the check finds no difference, because a consumer may need the intermediate changes.
+    package static let lostChangeKinds = [
+        "changesLost", "changesMayBeMissing", "changesSkipped", "commitsUnconfirmed",
+        "definitionRecovered", "eventSkipped", "incompleteKey", "keyNotInReplicaIdentity",
+        "rowsRolledBack", "slotAheadOfOffset", "systemChanged", "valuesNotReselected",
     ]
-    private static let postgresKinds = [
-        "changesMayBeMissing", "incompleteKey", "keyNotInReplicaIdentity", "ledgerTooLarge",
-        "slotAheadOfOffset", "systemChanged", "tablesRemoved", "valuesNotReselected",
-    ]
-    private static let kinds = commonKinds + mySQLKinds + postgresKinds
+    private static let kinds =
+        lostChangeKinds + [
+            "grantsChanged", "snapshotFailed", "tableDropped", "valueReplacedByNull",
+        ]
     /// The kind of the warning that explains how to clear the other warnings.
     private static let explanationKind = "warningsRestored"
 
@@ -47,14 +48,9 @@ package struct LossWarnings: Equatable {
     }
 
     /// Shows the stored warnings in the status of a newly started task.
-    package func restore(to warnings: TaskWarnings, settings: CaptureSettings) {
-        var shown = texts
-        let key = CaptureKeys.skippedOperations
-        if settings.config.properties[key.name] != nil, settings[key].contains("t") {
-            shown["truncateSkipped"] = nil
-        }
-        guard !shown.isEmpty else { return }
-        for kind in Self.kinds { warnings.set(kind, shown[kind]) }
+    package func restore(to warnings: TaskWarnings) {
+        guard !texts.isEmpty else { return }
+        for kind in Self.kinds { warnings.set(kind, texts[kind]) }
         warnings.set(
             Self.explanationKind,
             "Some warnings are about changes from before the task's start. After you have repaired "
@@ -64,9 +60,12 @@ package struct LossWarnings: Equatable {
 
     /// Removes the task's data loss warnings if `signal`, a row of the signal table, has the type `clear-warnings`.
     /// Returns true if the row has that type.
-    package static func clear(_ warnings: TaskWarnings, ifRequestedBy signal: [String]) -> Bool {
+    package static func clear(
+        _ warnings: TaskWarnings, checks: TableChecks, ifRequestedBy signal: [String]
+    ) -> Bool {
         guard signal.count == 3, signal[1] == clearSignal else { return false }
         warnings.removeAll(of: kinds + [explanationKind])
+        checks.withState { $0.ledger.acceptSuspicions() }
         return true
     }
 }

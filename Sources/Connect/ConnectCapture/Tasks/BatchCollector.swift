@@ -2,14 +2,6 @@ package import ConnectAPI
 internal import ConnectDatabase
 package import SQLClient
 
-/// The outcome of one step of a connector's session.
-package enum CaptureStep {
-    /// The session has processed a message of the database's log or a snapshot row. `bytes` is its size.
-    case handled(bytes: Int)
-    /// The server sent no data before the timeout.
-    case idle
-}
-
 /// The part of a task's `poll` that does not depend on the database: it collects events into batches, writes
 /// heartbeats, and decides whether the task reconnects after a failure.
 package final class BatchCollector {

@@ -12,10 +12,12 @@ public struct TaskActivity: Hashable, Sendable {
     public var retryCause: String?
     /// The problems that do not stop the task, such as a filter that matches no table.
     public var warnings: [String] = []
+    /// The verification states of a capture task's tables.
+    package var tables: [JSONValue] = []
 
     public init() {}
 
-    /// The JSON members `retrying`, `progress` and `warnings` of a status. Members without a value are omitted.
+    /// The JSON members `retrying`, `progress`, `warnings` and `tables`. Members without a value are omitted.
     package var members: [JSONValue.Member] {
         let progress = progress.map {
             JSONValue(fields: [
@@ -26,12 +28,14 @@ public struct TaskActivity: Hashable, Sendable {
         return JSONValue(fields: [
             "retrying": retryCause.map(JSONValue.string), "progress": progress,
             "warnings": warnings.isEmpty ? nil : .array(warnings.map(JSONValue.string)),
+            "tables": tables.isEmpty ? nil : .array(tables),
         ]).members ?? []
     }
 
     fileprivate init(status: JSONValue) {
         retryCause = status["retrying"]?.string
         warnings = status["warnings"]?.array?.compactMap(\.string) ?? []
+        tables = status["tables"]?.array ?? []
         guard let fields = status["progress"], let activity = fields["activity"]?.string,
             let completed = fields["completed"]?.number?.int64
         else { return }

@@ -1,6 +1,7 @@
 internal import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
+internal import ConnectVerification
 
 /// A decoder that converts the events of one binlog connection into change events. The decoder advances the task's
 /// position, and skips the changes that the task has already returned.
@@ -36,7 +37,9 @@ final class BinlogDecoder {
 
     /// The chunk of an incremental snapshot that waits to be written. The decoder removes a row from the chunk when the
     /// stream delivers a change of that row.
-    var pendingChunk: SnapshotChunk?
+    weak var pendingChunk: SnapshotChunk?
+    /// The foreign keys through which a rows event can change other tables, as of the last check of the catalog.
+    var cascades = CascadingKeys()
     /// The end of the last transaction that this decoder has seen.
     private(set) var lastCommit: BinlogCoordinates?
 
@@ -66,7 +69,7 @@ final class BinlogDecoder {
         statements = StatementDecoder(
             reader: StatementReader(
                 characterSets: environment.characterSets, lowercasesNames: server.lowercasesNames),
-            writer: writer, history: history, tables: tables, warnings: warnings)
+            writer: writer, history: history, tables: tables)
         prepared = PreparedTransactions(lookup: lookup)
         includesQuery = settings[MySQLKeys.includesQuery]
         filtersSources =
@@ -352,9 +355,9 @@ final class BinlogDecoder {
         _ event: BinlogEvent, format: RowsDecoder.Format, end: BinlogCoordinates,
         position: inout BinlogPosition
     ) throws {
-        guard transaction?.isIgnored != true,
-            var rows = try RowsDecoder(event, format: format, tables: tables)
-        else { return }
+        guard transaction?.isIgnored != true else { return }
+        try requestChecksOfCascades(from: event, operation: format.operation)
+        guard var rows = try RowsDecoder(event, format: format, tables: tables) else { return }
         guard let transaction, transaction.hasBegun else { throw UndecodableEvent.malformed }
         let table = rows.table
         var (source, count) = (transaction.source, transaction.rows[table.qualifiedName] ?? 0)
@@ -391,10 +394,6 @@ final class BinlogDecoder {
                 signals.append(cells)
             }
         }
-        if format.operation == .create, !position.scope.added.entries.isEmpty {
-            let inserted = count - transaction.rows[table.qualifiedName, default: 0]
-            position.scope.recordInserts(inserted, into: table.name.description)
-        }
         (transaction.rows[table.qualifiedName], transaction.hasWrittenEvents) = (count, true)
         if count > returned || transaction.debeziumProgress != nil {
             position.partial?.rows[table.qualifiedName] = count
@@ -402,13 +401,26 @@ final class BinlogDecoder {
         for cells in signals { execute(signal: cells, position: &position) }
     }
 
+    /// Requests a check of the tables that a rows event may have changed through cascading foreign keys.
+    private func requestChecksOfCascades(from event: BinlogEvent, operation: EventWriter.Operation)
+        throws
+    {
+        guard operation != .create, !cascades.isEmpty, let parent = try tables.tableName(of: event)
+        else { return }
+        for child in cascades.tablesAffected(by: operation, of: parent) {
+            writer.events.checks.request(
+                of: child.description,
+                because:
+                    "A foreign key may have cascaded a change of \(parent), which the server does not log",
+                isRecurring: true)
+        }
+    }
+
     private func execute(signal cells: [Value], position: inout BinlogPosition) {
         let texts = cells.map { $0.string ?? $0.integer.map { String($0) } ?? "" }
-        if LossWarnings.clear(warnings, ifRequestedBy: texts) {
-            position.scope.acceptLosses()
-            position.scope.updateWarning(in: warnings)
-        } else {
-            position.snapshots.execute(signal: texts, settings: settings.common, warnings: warnings)
+        if LossWarnings.clear(warnings, checks: writer.events.checks, ifRequestedBy: texts) {
+            return
         }
+        position.snapshots.execute(signal: texts, settings: settings.common, warnings: warnings)
     }
 }

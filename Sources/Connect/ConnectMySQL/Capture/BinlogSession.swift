@@ -19,13 +19,14 @@ final class BinlogSession {
     private static let silenceThreshold = Duration.milliseconds(300)
 
     let catalog: MySQLCatalog
-    let snapshots: SnapshotRunner
+    let snapshots: SnapshotCoordinator<BinlogSnapshots>
 
     private let writer: BinlogEventWriter
     private let history: SchemaHistory
     private let warnings: TaskWarnings
     private let context: any TaskContext
     private let decoder: BinlogDecoder
+    private let checks: CheckRequester
     private let streams: Bool
     /// The digest of the user's privileges when the session connected.
     private let grants: String
@@ -37,25 +38,17 @@ final class BinlogSession {
     /// True while the server's heartbeats are missing. The session then skips its checks, because a query would block
     /// the task for longer than the stream's timeout.
     private var isServerSilent = false
-    private var missingRows: MissingRowsCheck<BinlogCoordinates>
-    /// The row counts of the added tables at the last check, and the end of the binlog after that check.
-    private var pendingRowCounts: (counts: [String: Int64], end: BinlogCoordinates)?
 
     private var settings: MySQLSettings { writer.settings }
 
     init(
-        writer: BinlogEventWriter, history: SchemaHistory, warnings: TaskWarnings,
+        writer: BinlogEventWriter, history: SchemaHistory, checks: CheckRequester,
         context: any TaskContext,
         cancellation: SQLCancellation
     ) throws {
-        (self.writer, self.history, self.warnings, self.context) = (
-            writer, history, warnings, context
-        )
-        let mode = writer.settings[MySQLKeys.snapshotMode]
-        streams = mode != .initialOnly
-        missingRows = MissingRowsCheck(
-            warningKinds: mode.readsRows || mode.recoversHistory ? [CaptureScope.warningKind] : [],
-            settings: writer.settings.common)
+        (self.writer, self.history, self.checks, self.context) = (writer, history, checks, context)
+        warnings = checks.warnings
+        streams = writer.settings[MySQLKeys.snapshotMode] != .initialOnly
         catalog = try MySQLCatalog(writer.settings, cancellation: cancellation)
         grants = try catalog.grantsDigest()
         let environment = TableEnvironment(
@@ -65,10 +58,10 @@ final class BinlogSession {
             writer: writer, environment: environment, history: history,
             lookup: CatalogLookup(catalog),
             server: (catalog.isMariaDB, catalog.lowercasesNames))
-        snapshots = SnapshotRunner(
+        let source = BinlogSnapshots(
             tables: SnapshotTables(catalog: catalog, environment: environment, history: history),
-            decoder: decoder,
-            writer: writer, warnings: warnings, context: context)
+            decoder: decoder, writer: writer, warnings: warnings, context: context)
+        snapshots = SnapshotCoordinator(source, checks: checks, context: context)
     }
 
     /// Checks that the server can continue at `position`, or determines the first position of a new connector.
@@ -103,9 +96,7 @@ final class BinlogSession {
 
     /// Processes one snapshot row or one binlog event, and waits at most `limit` for the server.
     func step(position: inout BinlogPosition, waiting limit: Duration) throws -> CaptureStep {
-        let snapshotStep = try snapshots.step(position: &position)
-        try recordCompletedSnapshots(in: &position)
-        if let snapshotStep { return snapshotStep }
+        if let step = try snapshots.step(position: &position, waiting: limit) { return step }
         guard streams, let coordinates = position.coordinates else {
             try context.sleep(for: limit)
             return .idle
@@ -119,31 +110,6 @@ final class BinlogSession {
             isServerSilent = true
         }
         return step
-    }
-
-    /// Copies the progress of snapshots and the confirmed losses into `position` at the end of a batch.
-    func finishBatch(position: inout BinlogPosition) throws {
-        snapshots.recordProgress(in: &position)
-        try recordCompletedSnapshots(in: &position)
-        if let (counts, end) = pendingRowCounts, !streams || position.coordinates ?? end >= end {
-            position.scope.confirmLosses(rowCounts: counts)
-            position.scope.updateWarning(in: warnings)
-            pendingRowCounts = nil
-        }
-    }
-
-    private func recordCompletedSnapshots(in position: inout BinlogPosition) throws {
-        for request in exchange(&snapshots.completedRequests, with: []) {
-            try position.scope.snapshotCompleted(request, settings: settings)
-            position.scope.updateWarning(in: warnings)
-        }
-    }
-
-    /// Throws if the topics are known to lack rows. Call this method only while the batch is empty.
-    func failIfRowsAreMissing(position: BinlogPosition) throws {
-        try missingRows.run(
-            warnings, snapshots: position.snapshots, position: streams ? position.coordinates : nil
-        ) { try catalog.binlogStatus().end }
     }
 
     /// Repeats the checks of the server, because its settings can change while the stream continues.
@@ -171,36 +137,21 @@ final class BinlogSession {
         }
         guard context.uptime >= nextChecks.catalog else { return }
         try check.updateWarnings(warnings)
-        let captured = try catalog.tables(where: settings.captures).map(\.name)
-        position.scope.cascadingTables = try check.checkForeignKeys(
-            earlier: position.scope.cascadingTables, captured: captured, warnings: warnings)
-        try position.scope.update(to: settings, captured: captured)
-        try countRowsOfAddedTables(among: captured, position: &position)
-        position.scope.updateWarning(in: warnings)
+        if streams { try updateCapturedTables(check) }
         checkedHistoryID = position.historyID
         nextChecks.catalog = context.uptime + Self.checkIntervals.catalog
     }
 
-    /// Counts the rows of the added tables, and removes the empty tables from the list of added tables.
-    private func countRowsOfAddedTables(among captured: [TableName], position: inout BinlogPosition)
-        throws
-    {
-        let addedNames = Set(position.scope.addedTables)
-        let added = captured.filter { addedNames.contains($0.description) }
-        var counts: [String: Int64] = [:]
-        for name in added { counts[name.description] = try rowCount(of: name) }
-        position.scope.removeEmptyTables(rowCounts: counts)
-        pendingRowCounts = counts.isEmpty ? nil : (counts, try catalog.binlogStatus().end)
-    }
-
-    /// Counts the rows of a table up to `AddedTableList.countedRowsMax`. Returns nil if the user may not read the
-    /// table.
-    private func rowCount(of table: TableName) throws -> Int64? {
-        do {
-            return try catalog.countRows(of: table, upTo: AddedTableList.countedRowsMax)
-        } catch is MissingPrivilege {
-            return nil
-        }
+    private func updateCapturedTables(_ check: ServerCheck) throws {
+        let existing = try catalog.tables { _ in true }.map(\.name)
+        let captured = try existing.filter(settings.captures)
+        decoder.cascades = try check.cascadingKeys(captured: captured)
+        let mode = settings[MySQLKeys.snapshotMode]
+        // The binlog shows the DDL of a table itself. The fingerprint adds the keys that may have cascaded changes
+        // before this check has found the keys.
+        try checks.update(
+            to: captured.map { ($0, decoder.cascades.fingerprint(of: $0)) }, existing: existing,
+            readsExistingRows: mode.readsRows || mode.recoversHistory)
     }
 
     /// Requests a snapshot of the tables that the user could not see during the first snapshot, and that a later grant
@@ -217,21 +168,21 @@ final class BinlogSession {
             }
         }
         let captured = try catalog.tables(where: settings.captures).map(\.name)
-        try position.scope.update(to: settings, captured: captured)
         let revealed = try position.scope.revealedTables(
             among: captured, known: history.schema, settings: settings)
         guard !revealed.isEmpty, let coordinates = position.coordinates else { return }
-        guard streams, position.scope.hasCompleteHistory else {
+        guard streams else {
             return warnings.set(
                 "grantsChanged",
                 "The privileges of the database user have changed since the snapshot. If the user "
                     + "could not see a captured table before, the table's earlier rows have no "
                     + "events. Run martlet connect verify.")
         }
+        // With an incomplete history, the task cannot identify the revealed tables, and leaves them to the checks.
+        guard position.scope.hasCompleteHistory else { return }
         if !position.snapshots.contains(SnapshotRequest(.initial)) {
             position.snapshots.append(CaptureScope.snapshot(of: revealed))
         }
-        position.scope.add(revealed: revealed)
         position.scope.grants = grants
         // Add the tables to the history. Otherwise the next change of the privileges would cause another snapshot of
         // these tables.
@@ -262,7 +213,7 @@ final class BinlogSession {
         warnings.set(
             "changesLost",
             "\(gap.cause). The connector takes a new snapshot, which has no events for rows that "
-                + "were deleted meanwhile. Run martlet connect verify to find such rows.")
+                + "were deleted meanwhile. The task's status shows whether the topics differ.")
         position = BinlogPosition()
         position.snapshots = [SnapshotRequest(.initial)]
     }
@@ -294,7 +245,9 @@ final class BinlogSession {
         let (schema, statements) = try catalog.readSchema()
         let transaction = try SnapshotTransaction(
             catalog: catalog, context: context, warnings: warnings)
-        if let request = start.snapshots.first { try snapshots.begin(request, in: transaction) }
+        if let request = start.snapshots.first {
+            try snapshots.begin(request) { try $0.beginPart(of: request, in: transaction) }
+        }
         guard try catalog.readSchema().schema == schema else {
             throw ConnectError(
                 .retriable,

@@ -1,5 +1,5 @@
 internal import ConnectCapture
-internal import ConnectDatabase
+internal import ConnectVerification
 
 /// The handler of the statements in the binlog that neither begin nor end a transaction.
 struct StatementDecoder {
@@ -15,7 +15,6 @@ struct StatementDecoder {
     let writer: BinlogEventWriter
     let history: SchemaHistory
     let tables: TableResolver
-    let warnings: TaskWarnings
 
     private var settings: MySQLSettings { writer.settings }
 
@@ -27,14 +26,16 @@ struct StatementDecoder {
         let effects = entry.effects
         if !place.ignoresRows {
             try checkStatementTargets(of: effects, database: entry.database)
-            try warnOfRowsWithoutEvents(effects)
+            for name in effects.affectedTables where try settings.captures(name) {
+                writer.events.checks.request(
+                    of: name.description, because: "DDL has changed the table")
+            }
             if let name = effects.truncated, let table = try tables.table(named: name) {
                 let source = writer.sourceField(
                     place.source, database: name.schema, table: name.table)
                 writer.events.writeTruncation(
                     of: table.events,
-                    origin: ChangeOrigin(source: source, transactionID: nil),
-                    warnings: warnings)
+                    origin: ChangeOrigin(source: source, transactionID: nil))
             }
         }
         entry.effects = try trackedPart(of: effects)
@@ -43,7 +44,6 @@ struct StatementDecoder {
             try history.append(entry, endingAt: place.end, position: &position)
             tables.invalidate(effects)
         }
-        if !place.ignoresRows { try position.scope.record(effects, settings: settings) }
         return effects
     }
 
@@ -95,36 +95,11 @@ struct StatementDecoder {
                 remedy: remedy)
         }
         guard !targets.contains(where: { settings.isSystemDatabase($0.schema) }) else { return }
-        warnings.set(
-            "statementLogged",
-            "The binlog has a statement that was logged as text instead of rows. Its target is not a "
-                + "captured table, but changes through views, triggers or functions have no events. \(remedy)"
-        )
-    }
-
-    private func warnOfRowsWithoutEvents(_ effects: StatementEffects)
-        throws
-    {
-        // A renamed table counts as changed, because any events for its rows are in the topic of its former name.
-        let changed =
-            effects.silentlyChanged + effects.tables.filter { $0.previousName != nil }.map(\.name)
-        var dropped = effects.tables.filter { $0.kind == .drop }.map(\.name)
-        if case .drop(let database) = effects.database {
-            dropped += history.schema.tables.keys.filter { $0.schema == database }.sorted()
-        }
-        for name in changed where try settings.captures(name) {
-            warnings.set(
-                "rowsChangedByDDL", about: name.description,
-                "DDL has added or removed rows of \(name) without events, for example by dropping a "
-                    + "partition or by renaming a table. Run martlet connect verify, or request a "
-                    + "snapshot of the table.")
-        }
-        for name in dropped where try history.schema.tables[name] != nil && settings.captures(name)
-        {
-            warnings.set(
-                "tableDropped", about: name.description,
-                "The table \(name) was dropped. Its topic has no delete events for the table's rows."
-            )
+        // The statement may still have changed a captured table through a view, a trigger or a function.
+        writer.events.checks.withState {
+            $0.ledger.requestChecksOfAllTables(
+                because: "A session whose binlog_format is not ROW has logged a statement as text",
+                isRecurring: true)
         }
     }
 }

@@ -26,7 +26,7 @@ final class TableResolver {
     private let isMariaDB: Bool
     /// The bytes of each table map and the corresponding table, keyed by table ID. The table is nil if the connector
     /// does not decode its rows.
-    private var maps: [Int: (bytes: [UInt8], table: MappedTable?)] = [:]
+    private var maps: [Int: (bytes: [UInt8], name: TableName?, table: MappedTable?)] = [:]
     private var tables: [TableName: CapturedTable] = [:]
 
     private var settings: MySQLSettings { environment.settings }
@@ -48,6 +48,12 @@ final class TableResolver {
                 remedy: "Check that the offset is the start of a transaction.")
         }
         return entry.table
+    }
+
+    /// Returns the name of the table of a rows event, even if the connector does not decode the table's rows.
+    func tableName(of event: BinlogEvent) throws(UndecodableEvent) -> TableName? {
+        var body = event.body
+        return maps[try body.integer(TableMap.idSize)]?.name
     }
 
     /// Returns the table for an event that has no rows, such as a truncation, or nil if the table is not captured.
@@ -80,8 +86,9 @@ final class TableResolver {
         let bytes = Array(body.rest)
         // Register the table as not decoded first. If this method throws and the task skips the table map event, the
         // task then also skips the table's rows.
-        maps[id] = (bytes, nil)
+        maps[id] = (bytes, nil, nil)
         let name = try TableMap.readName(from: &body)
+        maps[id]?.name = name
         guard try settings.decodes(name) else { return }
         let map = try TableMap(&body, isMariaDB: isMariaDB)
         guard let definition = try definition(of: name, map: map, end: end, position: &position)
@@ -92,7 +99,7 @@ final class TableResolver {
             try tables[name].flatMap { $0.definition == definition ? $0 : nil }
             ?? CapturedTable(name, definition: definition, environment: environment)
         tables[name] = table
-        maps[id] = (bytes, MappedTable(map: map, table: table))
+        maps[id] = (bytes, name, MappedTable(map: map, table: table))
     }
 
     private func definition(

@@ -47,11 +47,7 @@ struct DDLInterpreter {
     {
         var interpreter = DDLInterpreter(
             schema: schema, session: session, tokens: SQLTokens(statement, mode: session.mode))
-        let tokens = interpreter.tokens
         try interpreter.readStatement()
-        if !interpreter.effects.tables.isEmpty {
-            interpreter.effects.addsCascadingKey = tokens.definesCascadingKey
-        }
         return interpreter.effects
     }
 
@@ -241,20 +237,5 @@ struct DDLInterpreter {
         var rest = tokens
         defer { tokens = rest }
         return try session.readName(&rest)
-    }
-}
-
-extension SQLTokens {
-    fileprivate var definesCascadingKey: Bool {
-        guard contains(keyword: "FOREIGN") else { return false }
-        var rest = self
-        while !rest.isAtEnd {
-            if rest.accept("ON", "DELETE") || rest.accept("ON", "UPDATE") {
-                if rest.accept("CASCADE") || rest.accept("SET", "NULL") { return true }
-            } else {
-                rest.next()
-            }
-        }
-        return false
     }
 }

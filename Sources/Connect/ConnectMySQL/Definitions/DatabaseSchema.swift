@@ -34,11 +34,14 @@ struct StatementEffects: Equatable {
     var truncated: TableName?
     /// The tables whose rows the statement may have added or removed without rows events.
     var silentlyChanged: [TableName] = []
-    /// True if the statement defines a foreign key with CASCADE or SET NULL.
-    var addsCascadingKey = false
     /// The tables that the statement may change directly. The value is nil unless the statement changes rows but is
     /// logged as text instead of as rows events.
     var statementTargets: [TableName]?
+
+    /// The tables whose definition or rows the statement has changed, including the earlier names of renamed tables.
+    var affectedTables: [TableName] {
+        tables.map(\.name) + tables.compactMap(\.previousName) + silentlyChanged
+    }
 }
 
 /// The definitions of the tables and databases at one position in the binlog.

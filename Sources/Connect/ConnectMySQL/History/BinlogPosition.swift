@@ -4,7 +4,7 @@ internal import TextFormats
 
 /// The position in the binlog up to which the task has returned events. The position is stored as the source offset, in
 /// Debezium's format with additional members (decision 0277).
-struct BinlogPosition: Equatable {
+struct BinlogPosition: Equatable, SnapshotPosition {
     /// The task's progress in the transaction that follows the position.
     struct PartialTransaction: Equatable {
         /// The transaction's GTID, or its file and position if the server assigns no GTIDs.
@@ -41,6 +41,8 @@ struct BinlogPosition: Equatable {
     /// The snapshots that are running or waiting, in order.
     var snapshots: [SnapshotRequest] = []
     var scope = CaptureScope()
+    /// The stored form of the task's `TableCheckLedger`.
+    var verifiedTables: String?
     var lossWarnings = LossWarnings()
     /// The progress within a transaction, if Debezium wrote the offset. The progress applies only to the first
     /// transaction, and is not stored again.
@@ -102,6 +104,7 @@ struct BinlogPosition: Equatable {
         offset["file_created"] = .int64(fileCreated)
         offset["history_id"] = historyID.map(Value.int64)
         offset["capture_scope"] = .string(scope.stored)
+        offset[CheckRequester.offsetKey] = verifiedTables.map(Value.string)
         lossWarnings.store(in: &offset)
         if let partial {
             let rows = partial.rows.sorted(by: <).map {

@@ -89,7 +89,7 @@ struct ServerCheck {
         .contains { $0[11] == "Yes" }
     }
 
-    /// Updates the warnings about problems that only the catalog shows, such as cascading foreign keys.
+    /// Updates the warnings about problems that only the catalog shows, such as patterns that match no table.
     func updateWarnings(_ warnings: TaskWarnings) throws {
         let tables = try catalog.tables { _ in true }
         let captured = try tables.filter { try settings.captures($0.name) }
@@ -159,40 +159,24 @@ struct ServerCheck {
         }
     }
 
-    /// Warns about the tables that have a cascading foreign key, and about the tables whose cascading foreign key was
-    /// dropped.
-    ///
-    /// - Parameter earlier: The tables that had a cascading foreign key at the last check, or have received such a key
-    ///   since.
-    /// - Returns: The tables that have a cascading foreign key now.
-    func checkForeignKeys(earlier: [String], captured: [TableName], warnings: TaskWarnings) throws
-        -> [String]
-    {
+    /// Returns the foreign keys whose changes the server does not write to the binlog.
+    func cascadingKeys(captured: [TableName]) throws -> CascadingKeys {
         // From version 9.6 on, MySQL enforces foreign keys in the SQL layer instead of the storage engine, and
         // therefore writes cascaded changes to the binlog.
         guard catalog.isMariaDB || catalog.version.lexicographicallyPrecedes([9, 6]) else {
-            return []
+            return CascadingKeys()
         }
         let query: SQLStatement = """
-            SELECT DISTINCT constraint_schema, table_name FROM information_schema.REFERENTIAL_CONSTRAINTS
-            WHERE delete_rule IN ('CASCADE', 'SET NULL') OR update_rule IN ('CASCADE', 'SET NULL')
+            SELECT unique_constraint_schema, referenced_table_name, constraint_schema, table_name,
+                delete_rule, update_rule FROM information_schema.REFERENTIAL_CONSTRAINTS
             """
-        let current = try catalog.connection.texts(query, count: 2).map {
-            TableName(schema: $0[0], table: $0[1])
+        let actions = ["CASCADE", "SET NULL"]
+        let keys = try catalog.connection.texts(query, count: 6).map {
+            CascadingKeys.Key(
+                parent: TableName(schema: $0[0], table: $0[1]),
+                child: TableName(schema: $0[2], table: $0[3]),
+                cascadesDeletes: actions.contains($0[4]), cascadesUpdates: actions.contains($0[5]))
         }
-        .filter { try settings.captures($0) }.sorted().map(\.description)
-        let text =
-            "These tables have a foreign key with CASCADE or SET NULL, whose changes the server does not write to the "
-            + "binlog: \(current.abbreviatedList). Such changes have no events. Change the rows with explicit "
-            + "statements."
-        warnings.set("foreignKeysCascade", current.isEmpty ? nil : text)
-        for name in captured.map(\.description)
-        where earlier.contains(name) && !current.contains(name) {
-            warnings.set(
-                "foreignKeyDropped", about: name,
-                "The table \(name) had a foreign key with CASCADE or SET NULL, whose changes have no events. "
-                    + "Run martlet connect verify.")
-        }
-        return current
+        return CascadingKeys(keys, captured: Set(captured))
     }
 }

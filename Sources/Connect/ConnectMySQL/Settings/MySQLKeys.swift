@@ -165,7 +165,8 @@ enum MySQLKeys {
             Shared.binaryMode,
             unsignedBigintMode, adjustsYears, eventFailures, deserializationFailures,
             definitionFailures,
-            Shared.conversionFailures, Shared.failsOnMissingRows, Shared.schemaNames,
+            Shared.conversionFailures, Shared.verificationMode, Shared.verificationInterval,
+            Shared.verificationRate, Shared.schemaNames,
             Shared.fieldNames,
         ]
     }

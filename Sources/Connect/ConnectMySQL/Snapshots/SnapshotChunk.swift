@@ -7,7 +7,7 @@ internal import ConnectCapture
 /// If the stream delivers a change of a row in the meantime, the chunk omits that row. The remaining rows have not
 /// changed since before the query, so a snapshot event never has an older value than a preceding event of the same row
 /// (decision 0278).
-final class SnapshotChunk {
+final class SnapshotChunk: SnapshotPart {
     /// The limits of a chunk, which apply regardless of `incremental.snapshot.chunk.size`, because a chunk is held in
     /// memory.
     static let rowsMax = 20_000
@@ -15,20 +15,24 @@ final class SnapshotChunk {
 
     let table: CapturedTable
     let request: SnapshotRequest
-    /// The first row of the next chunk, or nil if this chunk ends the table.
-    private(set) var next: SnapshotRequest.Cursor?
-    private(set) var bytes = 0
+    /// The first row of the next chunk, or nil if no rows of the snapshot remain after this chunk.
+    var next: SnapshotRequest.Cursor?
     /// The position that the stream must reach before the rows are written.
     var watermark = BinlogCoordinates(file: "")
     /// True if a statement has changed the table, so that the chunk must be read again.
     private(set) var isObsolete = false
 
+    private let writer: BinlogEventWriter
+    private var bytes = 0
+    private var isWritten = false
     private var rows: [(identity: [Value], cells: [Value])] = []
     private var unchanged: Set<[Value]> = []
 
     /// Reads at most `rowsMax` rows. The scan's query should select one additional row, which becomes `next`.
-    init(reading scan: TableScan, rowsMax: Int, request: SnapshotRequest) throws {
-        (table, self.request) = (scan.table, request)
+    init(reading scan: TableScan, rowsMax: Int, request: SnapshotRequest, writer: BinlogEventWriter)
+        throws
+    {
+        (table, self.request, self.writer) = (scan.table, request, writer)
         while try scan.advance() {
             guard rows.count < rowsMax, bytes < Self.bytesMax else {
                 next = scan.cursor
@@ -44,16 +48,23 @@ final class SnapshotChunk {
     func removeRow(_ identity: [Value]) { unchanged.remove(identity) }
 
     func invalidate(after effects: StatementEffects) {
-        let names = effects.tables.flatMap { [$0.name, $0.previousName] } + [effects.truncated]
-        if names.contains(table.name) || effects.silentlyChanged.contains(table.name)
+        if effects.affectedTables.contains(table.name) || effects.truncated == table.name
             || effects.database?.name == table.name.schema
         {
             isObsolete = true
         }
     }
 
-    /// Writes the events of the unchanged rows. Returns the number of rows in the chunk, including the omitted rows.
-    func write(to writer: BinlogEventWriter) throws -> Int {
+    var progress: SnapshotRequest? {
+        guard isWritten else { return request }
+        var progress = request
+        (progress.rows, progress.cursor) = (request.rows + Int64(rows.count), next)
+        return next == nil ? nil : progress
+    }
+
+    /// Writes the events of all unchanged rows.
+    func writeNextRows(waiting limit: Duration) throws -> CaptureStep? {
+        guard !isWritten else { return nil }
         let source = EventSource(
             marker: .incremental, time: writer.events.now &* 1_000, file: watermark.file,
             position: watermark.position)
@@ -63,6 +74,7 @@ final class SnapshotChunk {
         }) {
             writer.events.write(.read, to: table.events, rows: (nil, row), blocks: (block, .null))
         }
-        return rows.count
+        isWritten = true
+        return .handled(bytes: bytes)
     }
 }

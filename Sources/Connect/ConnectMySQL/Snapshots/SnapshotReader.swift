@@ -6,13 +6,12 @@ internal import SQLClient
 ///
 /// The reader reads one row ahead, so that it can mark the last row of a table, and can report the key at which the
 /// snapshot would resume after a restart.
-final class SnapshotReader {
+final class SnapshotReader: SnapshotPart {
     /// The error number for a table that DDL has rebuilt since the transaction began.
     private static let definitionChangedError = 1412
 
     let request: SnapshotRequest
     let transaction: SnapshotTransaction
-    let estimatedRows: Int64
     /// The table with which an incremental snapshot continues after this reader's tables.
     var followingTable: TableName?
 
@@ -41,7 +40,6 @@ final class SnapshotReader {
             request, transaction, tables, writer, request.rows
         )
         firstTable = list.first?.name
-        estimatedRows = list.reduce(0) { $0 &+ $1.estimatedRows }
         remaining = list.map(\.name).drop { name in request.cursor.map { name < $0.table } ?? false
         }
         source = EventSource(
@@ -66,8 +64,8 @@ final class SnapshotReader {
         return progress.cursor == nil ? nil : progress
     }
 
-    /// Writes the event of one row, and returns the row's size. Returns nil if no rows remain.
-    func writeNextRow() throws -> Int? {
+    /// Writes the event of one row. Returns nil if no rows remain.
+    func writeNextRows(waiting limit: Duration) throws -> CaptureStep? {
         if !hasStarted { (scan, hasStarted) = (try startNextTable(), true) }
         guard let current = scan else { return nil }
         let (cells, size, isFirstInTable) = (
@@ -95,7 +93,7 @@ final class SnapshotReader {
             .read, to: current.table.events, rows: (nil, row),
             blocks: (block?.value ?? .null, .null))
         rows += 1
-        return size
+        return .handled(bytes: size)
     }
 
     /// Returns the scan of the next table that has rows, with its first row loaded.

@@ -1,7 +1,6 @@
 internal import ConnectAPI
 internal import ConnectCapture
 internal import SQLClient
-internal import TextFormats
 
 /// The position in the WAL up to which the task has returned events. The position is stored as the source offset, in
 /// Debezium's format with additional members.
@@ -9,7 +8,7 @@ internal import TextFormats
 /// A single LSN cannot describe the position, because transactions arrive in commit order and several changes can share
 /// an LSN. The position therefore has two parts: the end of the last complete transaction, and the task's progress
 /// within the next transaction.
-struct CapturePosition: Equatable {
+struct CapturePosition: Equatable, SnapshotPosition {
     /// The task's progress in a transaction for which the task has returned only some of the events.
     struct PartialTransaction: Equatable {
         var transactionID: UInt32
@@ -41,12 +40,12 @@ struct CapturePosition: Equatable {
     var streamOptions = ""
     /// The WAL position of the latest snapshot that has returned rows.
     var snapshotLSN = LSN.zero
-    var tables = TableLedger()
+    /// The stored form of the task's `TableCheckLedger`.
+    var verifiedTables: String?
     var lossWarnings = LossWarnings()
 
     static let generationKey = "lsn_generation"
     private static let countKey = "lsn_events"
-    private static let tablesKey = "captured_tables"
 
     init() {}
 
@@ -111,9 +110,6 @@ struct CapturePosition: Equatable {
             lastTransaction = LastSentTransaction(lsn: lsn, time: Int64(fields[2]))
             streamOptions = fields[3]
         }
-        if let stored = try offset.json(of: Self.tablesKey, named: Self.tablesKey) {
-            tables = TableLedger(stored: stored)
-        }
     }
 
     private func writeServerHistoryMembers(to offset: inout SourceOffset) {
@@ -125,7 +121,7 @@ struct CapturePosition: Equatable {
             let time = last.time.map(String.init) ?? "-"
             offset["last_transaction"] = .string("\(commit) \(last.lsn) \(time) \(streamOptions)")
         }
-        offset[Self.tablesKey] = tables.stored.map(Value.string)
+        offset[CheckRequester.offsetKey] = verifiedTables.map(Value.string)
     }
 
     var offset: SourceOffset {

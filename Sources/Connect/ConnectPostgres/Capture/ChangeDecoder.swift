@@ -148,9 +148,7 @@ final class ChangeDecoder {
             _ = try message.readByte()
             for _ in 0..<count {
                 if let table = try requireTable(message.readUInt32()).captured {
-                    writer.events.writeTruncation(
-                        of: table.events, origin: origin(in: table), warnings: warnings)
-                    position.tables.recordTruncation(tableID: table.relation.id)
+                    writer.events.writeTruncation(of: table.events, origin: origin(in: table))
                 }
             }
         case "M":
@@ -169,13 +167,10 @@ final class ChangeDecoder {
     }
 
     private func execute(signal: [String], position: inout CapturePosition) {
-        if LossWarnings.clear(warnings, ifRequestedBy: signal) {
-            position.tables.acceptGaps()
-            SilentRowChangeCheck.updateWarnings(position.tables, to: warnings)
-        } else {
-            position.snapshots.execute(
-                signal: signal, settings: settings.common, warnings: warnings)
+        if LossWarnings.clear(warnings, checks: writer.events.checks, ifRequestedBy: signal) {
+            return
         }
+        position.snapshots.execute(signal: signal, settings: settings.common, warnings: warnings)
     }
 
     private func requireTable(_ id: UInt32) throws -> KnownTable {

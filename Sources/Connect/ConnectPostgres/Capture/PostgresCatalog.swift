@@ -17,9 +17,6 @@ final class PostgresCatalog {
         var estimatedRows: Int64
         /// The OID of the root of the table's partition tree, or the table's own OID if the table is not a partition.
         var rootID: UInt32
-        /// The `relfilenode` of the table, which identifies its data file.
-        var fileID: UInt32
-        var nameVersion: TableLedger.NameVersion
     }
 
     /// The first OID that does not belong to a built-in object.
@@ -27,6 +24,7 @@ final class PostgresCatalog {
     private static let typeDepthMax = 32
     /// The SQLSTATE codes that PostgreSQL reports for a missing table and for a missing column.
     static let undefinedObjectStates: [String?] = ["42P01", "42703"]
+    static let lockNotAvailableState = "55P03"
 
     let connection: PostgresConnection
     let settings: PostgresSettings
@@ -66,38 +64,24 @@ final class PostgresCatalog {
         try connection.row("SELECT pg_is_in_recovery()", count: 1)[0].isTrue
     }
 
-    /// Returns the lowest ID of a transaction that has not ended yet.
-    func oldestRunningTransactionID() throws -> UInt32 {
-        let query: SQLStatement = "SELECT txid_snapshot_xmin(txid_current_snapshot())"
-        return UInt32(truncatingIfNeeded: try connection.row(query, count: 1)[0].integer ?? 0)
-    }
-
-    /// Returns a transaction ID that is higher than the IDs of all transactions that have ended.
-    func nextTransactionID() throws -> UInt32 {
-        let query: SQLStatement = "SELECT txid_snapshot_xmax(txid_current_snapshot())"
-        return UInt32(truncatingIfNeeded: try connection.row(query, count: 1)[0].integer ?? 0)
-    }
-
     /// Returns all user tables in the order of their names.
     func tables() throws -> [Table] {
         let query: SQLStatement = """
             SELECT c.oid, n.nspname, c.relname, c.relkind = 'p', c.relispartition, c.relpersistence = 'u',
                 c.relreplident = 'f' OR EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid AND
                     CASE c.relreplident WHEN 'd' THEN i.indisprimary AND i.indimmediate ELSE i.indisreplident END),
-                greatest(c.reltuples, 0)::bigint, coalesce(pg_partition_root(c.oid)::oid, c.oid), c.relfilenode,
-                t.xmin::text::oid, t.typowner
-            FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace JOIN pg_type t ON t.oid = c.reltype
+                greatest(c.reltuples, 0)::bigint, coalesce(pg_partition_root(c.oid)::oid, c.oid)
+            FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
             WHERE c.relkind IN ('r', 'p') AND c.relpersistence <> 't'
                 AND n.nspname NOT IN ('pg_catalog', 'information_schema')
             """
-        return try connection.rows(query, count: 12).map { row in
+        return try connection.rows(query, count: 9).map { row in
             Table(
                 id: row[0].objectID,
                 name: TableName(schema: row[1].text ?? "", table: row[2].text ?? ""),
                 isPartitioned: row[3].isTrue, isPartition: row[4].isTrue, isUnlogged: row[5].isTrue,
                 hasReplicaIdentity: row[6].isTrue, estimatedRows: min(row[7].integer ?? 0, 1 << 40),
-                rootID: row[8].objectID, fileID: row[9].objectID,
-                nameVersion: .init(writer: row[10].objectID, owner: row[11].objectID))
+                rootID: row[8].objectID)
         }.sorted { $0.name < $1.name }
     }
 

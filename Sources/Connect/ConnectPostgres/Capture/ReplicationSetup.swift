@@ -67,9 +67,7 @@ struct ReplicationSetup {
 
     /// Creates or updates the publication. Call this method before creating the slot, because pgoutput fails on a
     /// change that is older than the publication.
-    ///
-    /// - Parameter isResuming: true if the connector has an offset, so that no initial snapshot follows.
-    func preparePublication(isResuming: Bool) throws {
+    func preparePublication() throws {
         let (name, mode) = (settings[Keys.publication], settings[Keys.publicationMode])
         let tables = try catalog.tables().filter { !$0.isUnlogged }
         let captured = try tables.filter {
@@ -95,7 +93,7 @@ struct ReplicationSetup {
         }
         if let existing {
             if mode == .filtered, !existing[0].isTrue {
-                try update(publication: name, to: captured, isResuming: isResuming)
+                try update(publication: name, to: captured)
             }
             return
         }
@@ -165,7 +163,7 @@ struct ReplicationSetup {
 
     /// Makes a publication contain `tables`. If the database has another pgoutput slot, this method removes no table,
     /// because that slot's connector may use the same publication and would silently miss changes.
-    private func update(publication: String, to tables: [PostgresCatalog.Table], isResuming: Bool)
+    private func update(publication: String, to tables: [PostgresCatalog.Table])
         throws
     {
         let current = try publishedTableIDs(in: publication)
@@ -182,15 +180,6 @@ struct ReplicationSetup {
             "ALTER PUBLICATION \(quoted) \(mayBeShared ? "ADD" : "SET") TABLE \(Self.sqlTableList(members))",
             of: "the publication and its tables",
             alternative: "set publication.autocreate.mode=disabled")
-        let added = members.filter { !current.contains($0.id) && !$0.isPartition }.map(
-            \.name.description)
-        guard isResuming, !added.isEmpty else { return }
-        warnings.set(
-            "tablesAddedToPublication",
-            "The connector has added these tables to the publication, and has not captured their earlier rows: "
-                + "\(added.abbreviatedList). Request a snapshot of these tables "
-                + "through signal.data.collection."
-        )
     }
 
     private func publishedTableIDs(in publication: String) throws -> Set<UInt32> {
@@ -246,7 +235,7 @@ struct ReplicationSetup {
                     + "because offset.mismatch.strategy is trust_slot. It cannot check whether changes are missing."
             )
             (position.commit, position.partial, position.lastTransaction) = (.zero, nil, nil)
-            (position.wal, position.snapshotLSN, position.tables) = (nil, .zero, TableLedger())
+            (position.wal, position.snapshotLSN) = (nil, .zero)
             position.generation += 1
         }
         if let cause = try history.moveToCurrentTimeline(&position)

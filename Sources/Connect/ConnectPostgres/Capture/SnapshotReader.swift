@@ -6,15 +6,7 @@ internal import SQLClient
 /// One read-only transaction that reads the remaining rows of a snapshot, or one chunk of an incremental snapshot.
 ///
 /// The reader reads one row ahead, to mark a table's last row and to report the key at which a restart resumes.
-final class SnapshotReader {
-    enum ReadResult {
-        /// The reader has read a row. `bytes` is the size of the row.
-        case row(bytes: Int)
-        case waiting
-        /// The chunk or the whole snapshot has been read, and the transaction has ended.
-        case finished
-    }
-
+final class SnapshotReader: SnapshotPart {
     /// The state of the COPY statement that reads one table.
     private final class TableScan {
         let table: CapturedTable
@@ -55,7 +47,6 @@ final class SnapshotReader {
     /// The LSN that the replication stream must reach to have delivered all transactions in this snapshot.
     let watermark: LSN
     let request: SnapshotRequest
-    let estimatedRows: Int64
     var limit = Limit.chunk
 
     private let catalog: PostgresCatalog
@@ -81,7 +72,6 @@ final class SnapshotReader {
         (self.writer, settings) = (writer, writer.settings)
         rows = request.rows
         firstTable = tables.first?.name
-        estimatedRows = tables.reduce(0) { $0 + $1.estimatedRows }
         remaining = tables.drop { table in request.cursor.map { table.name < $0.table } ?? false }
         let connection = catalog.connection
         let adoption =
@@ -122,15 +112,15 @@ final class SnapshotReader {
     }
 
     /// Reads one row and writes the event of the previous row. Waits at most `timeout` for the server.
-    func readNextRow(timeout: Duration) throws -> ReadResult {
+    func writeNextRows(waiting timeout: Duration) throws -> CaptureStep? {
         guard let scan else { return try startNextTable() }
         switch try catalog.connection.readCopyData(into: &incoming.bytes, waiting: timeout) {
-        case .pending: return .waiting
+        case .pending: return .idle
         case .ended:
             self.scan = nil
             return request.kind == .incremental
                 ? try commitSnapshot(writesHeldRow: scan.count <= scan.limit ?? .max)
-                : .row(bytes: 0)
+                : .handled(bytes: 0)
         case .message:
             incoming.splitColumns()
             // Remove the query's dummy last column. Without that column, COPY would write the same line for a row
@@ -143,7 +133,7 @@ final class SnapshotReader {
             scan.count += 1
             try writeHeldRow(ending: incoming.isFirstInTable ? .lastInTable : nil)
             swap(&held, &incoming)
-            return .row(bytes: held.bytes.count)
+            return .handled(bytes: held.bytes.count)
         }
     }
 
@@ -167,13 +157,13 @@ final class SnapshotReader {
     }
 
     /// Commits the transaction. If `writesHeldRow` is false, the row that was read ahead is left for the next chunk.
-    private func commitSnapshot(writesHeldRow: Bool) throws -> ReadResult {
+    private func commitSnapshot(writesHeldRow: Bool) throws -> CaptureStep? {
         if writesHeldRow { try writeHeldRow(ending: .last) }
         try catalog.connection.executeScript("COMMIT")
-        return .finished
+        return nil
     }
 
-    private func startNextTable() throws -> ReadResult {
+    private func startNextTable() throws -> CaptureStep? {
         guard let table = remaining.first else { return try commitSnapshot(writesHeldRow: true) }
         let definition = try catalog.definition(ofTable: table.id)
         var relation = Relation(
@@ -213,6 +203,6 @@ final class SnapshotReader {
         }
         self.scan = scan
         remaining.removeFirst()
-        return .row(bytes: 0)
+        return .handled(bytes: 0)
     }
 }

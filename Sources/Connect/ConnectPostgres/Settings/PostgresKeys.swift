@@ -121,7 +121,8 @@ enum PostgresKeys {
         CaptureKeys.writesContextHeaders, CaptureKeys.heartbeatInterval, CaptureKeys.heartbeatQuery,
         CaptureKeys.decimalMode, timeMode, CaptureKeys.binaryMode,
         hstoreMode, intervalMode, moneyDigits, includesUnknownTypes, placeholder,
-        CaptureKeys.conversionFailures, CaptureKeys.failsOnMissingRows, CaptureKeys.schemaNames,
+        CaptureKeys.conversionFailures, CaptureKeys.verificationMode,
+        CaptureKeys.verificationInterval, CaptureKeys.verificationRate, CaptureKeys.schemaNames,
         CaptureKeys.fieldNames,
     ]
 }

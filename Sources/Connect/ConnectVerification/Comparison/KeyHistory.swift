@@ -41,7 +41,7 @@ struct KeyHistory {
     private let row: [ValueDigest]?
     private let direction: CopyDirection
     private var state: [ValueDigest]?
-    private var latestRecord: TopicRecordOrigin?
+    private(set) var latestRecord: TopicRecordOrigin?
     private var hasChangedInWindow = false
     private var hasMatched = false
 

@@ -3,7 +3,7 @@ internal import Bytes
 /// A table row or a topic record, in the form in which `KeyRangeStore` keeps it.
 struct RowVersion: Equatable {
     enum Origin: Equatable {
-        case table(TableRowOrigin)
+        case table
         case topic(TopicRecordOrigin)
     }
 
@@ -17,6 +17,8 @@ struct RowVersion: Equatable {
     let origin: Origin
     /// The hash of each column's value, indexed by column number. The array is nil if the record deletes the row.
     let columns: [ValueDigest]?
+    /// The bytes that a repair needs if this version turns out to differ. Other comparisons leave the array empty.
+    let payload: [UInt8]
 }
 
 extension RowVersion {
@@ -26,10 +28,7 @@ extension RowVersion {
             group: readNumber(), key: RowKey(bytes: reader.bytes(readNumber()).array))
         origin =
             if try reader.bool() {
-                try .table(
-                    TableRowOrigin(
-                        table: readNumber(), number: reader.varlong(),
-                        locator: String(decoding: reader.bytes(readNumber()).array, as: UTF8.self)))
+                .table
             } else {
                 try .topic(
                     TopicRecordOrigin(
@@ -41,6 +40,7 @@ extension RowVersion {
         columns =
             count < 0
             ? nil : try (0..<count).map { _ in ValueDigest(rawValue: try reader.uint64()) }
+        payload = try reader.bytes(readNumber()).array
     }
 
     func encoded() -> [UInt8] {
@@ -49,12 +49,7 @@ extension RowVersion {
         writer.varlong(Int64(key.key.bytes.count))
         writer.bytes(key.key.bytes)
         switch origin {
-        case .table(let row):
-            writer.bool(true)
-            for number in [Int64(row.table), row.number, Int64(row.locator.utf8.count)] {
-                writer.varlong(number)
-            }
-            writer.utf8(row.locator)
+        case .table: writer.bool(true)
         case .topic(let record):
             writer.bool(false)
             for number in [Int64(record.partition), record.offset, record.timestamp] {
@@ -64,6 +59,8 @@ extension RowVersion {
         }
         writer.varlong(Int64(columns?.count ?? -1))
         for digest in columns ?? [] { writer.uint64(digest.rawValue) }
+        writer.varlong(Int64(payload.count))
+        writer.bytes(payload)
         return writer.finish().array
     }
 }

@@ -5,6 +5,15 @@ internal import ConnectAPI
 /// Keys are compared within *groups*. The group of a capture connector is a topic with all tables that are routed to
 /// the topic. The group of a sink is a table with all topics that are written to the table.
 package final class TableComparison {
+    /// A key whose row certainly differs from the key's state in the topic.
+    package struct DifferingKey {
+        package let group: Int
+        package let key: RowKey
+        package let isInTable: Bool
+        /// The payload of the table's row, or the payload of the key's latest record if the table has no such row.
+        package let payload: [UInt8]
+    }
+
     private struct Group {
         /// The group's table names, topic names and counters. `compare` adds its findings to a copy of this value.
         var result = TableComparisonResult()
@@ -15,7 +24,8 @@ package final class TableComparison {
 
     private struct KeyState {
         var history: KeyHistory
-        var row: TableRowOrigin?
+        let isInTable: Bool
+        var payload: [UInt8]
         var isDuplicate = false
     }
 
@@ -43,8 +53,8 @@ package final class TableComparison {
 
     /// Adds a table and a topic to their group, which is created if necessary.
     ///
-    /// - Returns: The number of the group, and the index of the table within the group.
-    package func addToGroup(table: String, topic: String) throws -> (group: Int, table: Int) {
+    /// - Returns: The number of the group.
+    package func addToGroup(table: String, topic: String) throws -> Int {
         let name = direction == .tableToTopic ? topic : table
         let number = groupNumbers[name] ?? groups.count
         if number == groups.count {
@@ -59,20 +69,23 @@ package final class TableComparison {
         if !groups[number].result.topics.contains(topic) {
             groups[number].result.topics.append(topic)
         }
-        if let index = groups[number].result.tables.firstIndex(of: table) { return (number, index) }
-        groups[number].result.tables.append(table)
-        return (number, groups[number].result.tables.count - 1)
+        if !groups[number].result.tables.contains(table) {
+            groups[number].result.tables.append(table)
+        }
+        return number
     }
 
-    package func add(_ row: DigestedRow, from origin: TableRowOrigin, to group: Int) throws {
+    package func add(_ row: DigestedRow, to group: Int, payload: [UInt8] = []) throws {
         groups[group].result.rowCount += 1
         try store.append(
             RowVersion(
-                key: .init(group: group, key: row.key), origin: .table(origin),
-                columns: digests(of: row, in: group)))
+                key: .init(group: group, key: row.key), origin: .table,
+                columns: digests(of: row, in: group), payload: payload))
     }
 
-    package func add(_ effect: RowEffect, from origin: TopicRecordOrigin, to group: Int) throws {
+    package func add(
+        _ effect: RowEffect, from origin: TopicRecordOrigin, to group: Int, payload: [UInt8] = []
+    ) throws {
         let (key, columns): (RowKey, [ValueDigest]?)
         switch effect {
         case .write(let row): (key, columns) = (row.key, try digests(of: row, in: group))
@@ -80,7 +93,9 @@ package final class TableComparison {
         case .truncate: return groups[group].truncations.add(origin)
         }
         try store.append(
-            RowVersion(key: .init(group: group, key: key), origin: .topic(origin), columns: columns)
+            RowVersion(
+                key: .init(group: group, key: key), origin: .topic(origin), columns: columns,
+                payload: payload)
         )
     }
 
@@ -92,13 +107,19 @@ package final class TableComparison {
         if groups[group].result.skipCause == nil { groups[group].result.skipCause = cause() }
     }
 
+    /// Records that a table of a group could not be read to its end. The group's keys are then not compared.
+    package func abandon(_ group: Int, because cause: String) {
+        (groups[group].result.skipCause, groups[group].result.isAbandoned) = (cause, true)
+    }
+
     /// Compares all keys, and returns the result of each group. The caller may add more records and compare again.
     ///
     /// - Parameter onProgress: Receives the number of compared ranges and the number of all ranges. An error that the
     ///   function throws ends the comparison.
-    package func compare(onProgress: (_ completed: Int, _ total: Int) throws -> Void) throws
-        -> [TableComparisonResult]
-    {
+    package func compare(
+        onProgress: (_ completed: Int, _ total: Int) throws -> Void,
+        onDifference: (DifferingKey) throws -> Void = { _ in }
+    ) throws -> [TableComparisonResult] {
         var results = groups.map(\.result)
         for range in 0..<store.rangeCount {
             // A range that is too large is split into parts. Each part holds the keys whose hash has a given remainder.
@@ -109,8 +130,14 @@ package final class TableComparison {
                     let keys = try replayKeys(inRange: range) {
                         $0.hashValue.magnitude / UInt(store.rangeCount) % divisor == remainder
                     }
-                    for (key, state) in keys {
-                        addFindings(of: state, key: key, to: &results[key.group])
+                    for (key, state) in keys where !results[key.group].isAbandoned {
+                        guard addFindings(of: state, key: key, to: &results[key.group]) else {
+                            continue
+                        }
+                        try onDifference(
+                            DifferingKey(
+                                group: key.group, key: key.key, isInTable: state.isInTable,
+                                payload: state.payload))
                     }
                 } catch is RangeTooLarge {
                     parts += (0..<4).map { (divisor * 4, remainder + divisor * $0) }
@@ -146,35 +173,46 @@ package final class TableComparison {
         throws -> [RowVersion.QualifiedKey: KeyState]
     {
         var (keys, bytes) = ([RowVersion.QualifiedKey: KeyState](), 0)
-        func insert(_ version: RowVersion, row: TableRowOrigin?) throws {
-            let history = KeyHistory(row: row == nil ? nil : version.columns, direction: direction)
-            keys[version.key] = KeyState(history: history, row: row)
-            bytes +=
-                Self.keyOverheadBytes + version.key.key.bytes.count + (row?.locator.utf8.count ?? 0)
+        func insert(_ version: RowVersion) throws {
+            let isInTable = version.origin == .table
+            let history = KeyHistory(row: isInTable ? version.columns : nil, direction: direction)
+            keys[version.key] = KeyState(
+                history: history, isInTable: isInTable, payload: version.payload)
+            bytes += Self.keyOverheadBytes + version.key.key.bytes.count + version.payload.count
             bytes += 16 * groups[version.key.group].columnNames.count
             if bytes > limits.comparisonBytes, keys.count > 1 { throw RangeTooLarge() }
         }
         try store.forEachVersion(inRange: range) { version in
-            guard case .table(let row) = version.origin, isSelected(version.key) else { return }
-            guard keys[version.key] != nil else { return try insert(version, row: row) }
+            guard version.origin == .table, isSelected(version.key) else { return }
+            guard keys[version.key] != nil else { return try insert(version) }
             keys[version.key]?.isDuplicate = true
         }
         try store.forEachVersion(inRange: range) { version in
             guard case .topic(let record) = version.origin, isSelected(version.key) else { return }
-            if keys[version.key] == nil { try insert(version, row: nil) }
+            if keys[version.key] == nil { try insert(version) }
             keys[version.key]?.history.apply(
                 version.columns, from: record, truncations: groups[version.key.group].truncations)
+            if !version.payload.isEmpty, let state = keys[version.key], !state.isInTable,
+                state.history.latestRecord == record
+            {
+                keys[version.key]?.payload = version.payload
+            }
         }
         return keys
     }
 
+    /// Adds the finding for a key to `result`. Returns true if a record can make the topic agree with the table.
     private func addFindings(
         of state: KeyState, key: RowVersion.QualifiedKey, to result: inout TableComparisonResult
-    ) {
-        guard !state.isDuplicate else { return result.add(.duplicateKey, key: key.key) }
-        switch state.history.verdict(truncations: groups[key.group].truncations) {
-        case .equal: return
-        case .undecided: return result.add(.undecided, key: key.key)
+    ) -> Bool {
+        guard !state.isDuplicate else {
+            result.add(.duplicateKey, key: key.key)
+            return false
+        }
+        let verdict = state.history.verdict(truncations: groups[key.group].truncations)
+        switch verdict {
+        case .equal: break
+        case .undecided: result.add(.undecided, key: key.key)
         case .onlyInTopic: result.add(.onlyInTopic, key: key.key)
         case .onlyInTable: result.add(.onlyInTable, key: key.key)
         case .different(let columns):
@@ -182,9 +220,6 @@ package final class TableComparison {
                 .different, key: key.key, columns: columns.map { groups[key.group].columnNames[$0] }
             )
         }
-        guard let row = state.row else { return }
-        if result.repairableRows[row.table]?.insert(row) == nil {
-            result.repairableRows[row.table] = RowSelection(row)
-        }
+        return verdict != .equal && verdict != .undecided
     }
 }

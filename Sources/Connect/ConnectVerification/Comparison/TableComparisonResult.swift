@@ -22,16 +22,22 @@ package struct TableComparisonResult {
 
     package internal(set) var tables: [String] = []
     package internal(set) var topics: [String] = []
-    var rowCount: Int64 = 0
+    package internal(set) var rowCount: Int64 = 0
     var skippedCount: Int64 = 0
     /// The reason why the first row or record was skipped, or why the whole table was skipped.
-    var skipCause: String?
+    package internal(set) var skipCause: String?
+    /// True if a table could not be read to its end, for the reason in `skipCause`.
+    package internal(set) var isAbandoned = false
     private(set) var counts: [Finding: Int64] = [:]
     /// The example findings that the result shows, which are the findings with the lowest keys.
     private(set) var examples: [Example] = []
-    /// For each index in `tables`, the rows whose records a new snapshot would repair.
-    package internal(set) var repairableRows: [Int: RowSelection] = [:]
-    package var isSnapshotRequested = false
+    /// The number of keys that a repair has corrected before this comparison.
+    package var repairedCount: Int64 = 0
+
+    /// The number of keys that certainly differ.
+    package var differingCount: Int64 { counts.values.reduce(0, +) - (counts[.undecided] ?? 0) }
+    /// True if the topic lacks rows, and differs in no other way.
+    package var onlyLacksRows: Bool { counts[.onlyInTable] == differingCount }
 
     /// True if the comparison found a difference for any key, or could not decide whether a key matches.
     package var hasFindings: Bool { !counts.isEmpty }
@@ -65,7 +71,7 @@ package struct TableComparisonResult {
             "findings": .object(findings),
             "examples": .array(examples), "skipped": .integer(skippedCount),
             "skipCause": skipCause.map(JSONValue.string) ?? .null as JSONValue,
-            "isSnapshotRequested": .bool(isSnapshotRequested),
+            "repaired": .integer(repairedCount),
         ])
     }
 }

@@ -6,15 +6,22 @@ package protocol VerifiableSource: SourceConnector {
     func openCapturedTables() throws(ConnectError) -> any CapturedTableReader
 }
 
+/// The task of a `VerifiableSource`. The worker performs the checks that the task requests.
+package protocol VerifiableSourceTask: SourceTask {
+    var checks: TableChecks { get }
+}
+
 /// A captured table, as a `CapturedTableReader` describes it.
 package struct CapturedTableDescription {
     /// The table's name as it appears in the connector's filters and signals, such as `public.orders`.
     package let name: String
+    /// The topic of the table's events before the transforms.
+    package let topic: String
     /// The estimated number of rows, or 0 if the database has no estimate.
     package let estimatedRows: Int64
 
-    package init(name: String, estimatedRows: Int64) {
-        (self.name, self.estimatedRows) = (name, estimatedRows)
+    package init(name: String, topic: String, estimatedRows: Int64) {
+        (self.name, self.topic, self.estimatedRows) = (name, topic, estimatedRows)
     }
 }
 
@@ -27,13 +34,13 @@ package protocol CapturedTableReader: AnyObject {
     /// Returns the snapshot event of the table's first row. For an empty table, the event has arbitrary values.
     func sampleEvent(of table: String) throws(ConnectError) -> ConnectRecord
 
-    /// Passes the snapshot event of each row to `receive`. The reader may use many transactions.
-    ///
-    /// - Parameter receive: A function that also receives the row's *locator*, which is a text that identifies the row
-    ///   in `requestSnapshot`. The rows arrive in the order of their locators.
-    func readRows(
-        of table: String, _ receive: (_ event: ConnectRecord, _ locator: String) throws -> Void)
-        throws(ConnectError)
+    /// Reads a table with one query, and passes the snapshot event of each row to `receive`. After a failure, the
+    /// reader can still read other tables.
+    func readRows(of table: String, _ receive: (ConnectRecord) throws -> Void) throws(ConnectError)
+
+    /// Returns true if an ordinary query of the table has to wait for a lock. During `readRows`, this means that DDL
+    /// waits for the reader, and that all other users of the table wait behind the DDL.
+    func isBlocked(_ table: String) throws(ConnectError) -> Bool
 
     /// Returns the reason why the events from `readRows` lack values of the table, or nil if the events are complete.
     func missingValuesCause(in table: String) -> String?
@@ -46,36 +53,4 @@ package protocol CapturedTableReader: AnyObject {
 
     /// Returns true if the connector's stored offsets have reached the marked position, and no snapshot is running.
     func isMarkReached(by offsets: [SourcePartition: SourceOffset]) throws(ConnectError) -> Bool
-
-    /// Throws if the connector's settings do not allow `requestSnapshot`.
-    func checkSnapshotsCanBeRequested() throws(ConnectError)
-
-    /// Requests an incremental snapshot that reads at least the selected rows.
-    func requestSnapshot(of table: String, rows: RowSelection) throws(ConnectError)
-}
-
-/// A set of rows of one table. To limit memory use, a large set keeps only its first row and its last row.
-package struct RowSelection {
-    private static let locatorsMax = 100
-
-    /// The text that identifies each selected row in a snapshot request, or nil if the set has too many rows to list.
-    package var locators: [String]? {
-        count <= Self.locatorsMax ? rows.sorted { $0.number < $1.number }.map(\.locator) : nil
-    }
-    package var firstLocator: String { first.locator }
-    package var lastLocator: String { last.locator }
-
-    private var count = 1
-    private var rows: [TableRowOrigin]
-    private var first: TableRowOrigin
-    private var last: TableRowOrigin
-
-    init(_ row: TableRowOrigin) { (rows, first, last) = ([row], row, row) }
-
-    mutating func insert(_ row: TableRowOrigin) {
-        count += 1
-        if count <= Self.locatorsMax { rows.append(row) }
-        if row.number < first.number { first = row }
-        if row.number > last.number { last = row }
-    }
 }

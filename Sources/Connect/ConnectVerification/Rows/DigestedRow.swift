@@ -67,6 +67,15 @@ package enum RowEffect {
     case write(DigestedRow)
     case delete(RowKey)
     case truncate
+
+    /// The key of the affected row, or nil if the record affects all rows.
+    package var key: RowKey? {
+        switch self {
+        case .write(let row): row.key
+        case .delete(let key): key
+        case .truncate: nil
+        }
+    }
 }
 
 extension Value {

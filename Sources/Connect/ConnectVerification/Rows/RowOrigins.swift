@@ -1,17 +1,3 @@
-/// The position of a row in the scan of a table.
-package struct TableRowOrigin: Equatable {
-    /// The index of the table among the tables that share a topic.
-    let table: Int
-    /// The sequence number of the row, which increases in the order in which the table scan reads the rows.
-    let number: Int64
-    /// The text that identifies the row in a snapshot request. The text is empty if the user did not request a repair.
-    let locator: String
-
-    package init(table: Int = 0, number: Int64, locator: String = "") {
-        (self.table, self.number, self.locator) = (table, number, locator)
-    }
-}
-
 /// The partition, offset and timestamp of a record that is compared with a table.
 package struct TopicRecordOrigin: Equatable {
     /// A number that identifies the partition among the partitions of all topics.

@@ -114,11 +114,16 @@ extension RESTAPI {
             try connectorStatus(name, in: before, restarting: Set(restarting)), status: 202)
     }
 
-    func restartTask(_ call: Call) throws -> HTTPResponse {
-        let (job, current) = try requestedTask(call)
-        let owner = current.statuses.jobs[job].map { status in
+    /// Returns the URL of the worker that has last reported the status of a task.
+    func ownerURL(of job: Job, in current: HerderSnapshot) -> String? {
+        current.statuses.jobs[job].map { status in
             "\(worker.cluster?.membership.url.prefix { $0 != ":" } ?? "http")://\(status.workerID)/"
         }
+    }
+
+    func restartTask(_ call: Call) throws -> HTTPResponse {
+        let (job, current) = try requestedTask(call)
+        let owner = ownerURL(of: job, in: current)
         try performOnHerder { herder, done in
             let message = "Task \(job) is not assigned to a worker at the moment. Retry later."
             done(herder.restartLocally(job) ? nil : RequestError(409, message, forwardURL: owner))

@@ -2,20 +2,35 @@ internal import ConnectCore
 internal import HTTP
 internal import TextFormats
 
-/// The endpoints that start, describe and cancel the verification of a connector. The leader runs all verifications, so
-/// that a client behind a load balancer always reaches the worker that has the result.
+/// The endpoints that start, describe and cancel the verification of a connector. All workers forward these requests to
+/// the same worker, so that a client behind a load balancer always reaches the worker that has the result.
 extension RESTAPI {
     func startVerification(_ call: Call) throws -> HTTPResponse {
         let options = try Self.parseVerificationOptions(in: call.jsonBody())
-        let config = try leaderSnapshot().config
+        let config = try verifierSnapshot(for: call.name).config
         let name = call.name
+        let isStarted = config.targetState(of: name) == .started
         let connector = VerifiedConnectorState(
-            isStarted: config.targetState(of: name) == .started,
+            isStarted: isStarted, task: isStarted ? worker.verifiedTasks[name] : nil,
             readFailure: { [self] in try failure(ofConnector: name) })
         try verifications.start(
             worker.makeConnectorSetup(config.requireConnector(call.name).settings),
             options: options, connector: connector, worker: worker)
         return .json(try verifications.json(of: call.name), status: 202)
+    }
+
+    /// Returns the latest state if this worker verifies the connector, and otherwise throws an error that forwards the
+    /// request. The worker of the first task verifies a connector, because a repair needs the task. The leader verifies
+    /// a connector that has no task.
+    private func verifierSnapshot(for name: String) throws -> HerderSnapshot {
+        let (job, current) = (Job(name, task: 0), try herderSnapshot(with: name))
+        if current.assignedJobs.contains(job) { return current }
+        guard current.config.contains(job), current.statuses.jobs[job]?.state != .unassigned,
+            let owner = ownerURL(of: job, in: current)
+        else { return try leaderSnapshot() }
+        throw RequestError(
+            409, "Task \(job) is not assigned to a worker at the moment. Retry later.",
+            forwardURL: owner)
     }
 
     /// Returns the error of a connector or of its first failed task, or nil if nothing has failed.
@@ -26,12 +41,12 @@ extension RESTAPI {
     }
 
     func describeVerification(_ call: Call) throws -> HTTPResponse {
-        _ = try leaderSnapshot()
+        _ = try verifierSnapshot(for: call.name)
         return .json(try verifications.json(of: call.name))
     }
 
     func cancelVerification(_ call: Call) throws -> HTTPResponse {
-        _ = try leaderSnapshot()
+        _ = try verifierSnapshot(for: call.name)
         try verifications.cancel(call.name)
         return .json(try verifications.json(of: call.name), status: 202)
     }

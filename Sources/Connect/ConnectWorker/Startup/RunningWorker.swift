@@ -78,7 +78,8 @@ final class RunningWorker: Sendable {
         }
         let worker = Worker(
             config: config, plugins: plugins, logging: logging,
-            cluster: herderConfiguration.cluster, offsets: offsets, clientThreads: threads)
+            cluster: herderConfiguration.cluster, offsets: offsets, clientThreads: threads,
+            verifiedTasks: VerifiedTasks(startChecks: BackgroundVerifier.start))
         let runner = ThreadPerTaskRunner(
             worker, on: runtime.loop, workerVersion: ConnectWorker.kafkaVersion)
         let herder = Herder(

@@ -19,6 +19,7 @@ final class Worker: ConnectorHost, Sendable {
     let session: WorkerSessionDeadline
     let metrics = WorkerMetrics()
     let pluginMetrics = PluginMetrics()
+    let verifiedTasks: VerifiedTasks
     /// The event loops of the tasks' clients. The herder has a separate event loop, so that busy tasks cannot delay
     /// heartbeats.
     private let clientThreads: [ClientThread]
@@ -27,8 +28,9 @@ final class Worker: ConnectorHost, Sendable {
     init(
         config: Config, plugins: PluginRegistry, logging: Logging,
         cluster: HerderConfiguration.Cluster?,
-        offsets: OffsetStore, clientThreads: [ClientThread]
+        offsets: OffsetStore, clientThreads: [ClientThread], verifiedTasks: VerifiedTasks
     ) {
+        self.verifiedTasks = verifiedTasks
         (self.config, self.plugins, self.logging) = (config, plugins, logging)
         (self.cluster, self.offsets, self.clientThreads) = (cluster, offsets, clientThreads)
         session = WorkerSessionDeadline(shutdownTimeout: config[WorkerSetting.shutdownTimeout])

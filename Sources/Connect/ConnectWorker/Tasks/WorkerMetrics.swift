@@ -3,6 +3,7 @@ internal import ConnectCore
 internal import Model
 internal import Platform
 private import Synchronization
+internal import TextFormats
 
 /// The counters of a task. The raw value is the Prometheus metric name without the prefix `kafka_connect_` (KIP-196).
 enum TaskCounter: String, CaseIterable {
@@ -162,6 +163,10 @@ final class WorkerMetrics: Sendable {
 
     func setProgress(_ progress: TaskProgress?, of job: Job) {
         updateMetrics(job) { $0.activity.progress = progress }
+    }
+
+    func setTables(_ tables: [JSONValue], of job: Job) {
+        updateMetrics(job) { $0.activity.tables = tables }
     }
 
     func setWarnings(_ warnings: [String], about subject: String, of job: Job) {

@@ -2,6 +2,7 @@ internal import Bytes
 internal import ClientRuntime
 internal import ConnectAPI
 internal import ConnectCore
+internal import ConnectVerification
 internal import Model
 internal import Platform
 internal import Ports
@@ -37,6 +38,8 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     private var reportedConverters: Set<String> = []
     /// The error that the status shows while the producer is stalled.
     private var stall: ConnectError?
+    /// The connection to the verifications of a capture task, and the version of the ledger that the status shows.
+    private var verified: (task: VerifiedTask, publishedVersion: Int?)?
 
     init(_ control: TaskThreadControl, _ services: PluginServices) throws(ConnectError) {
         (self.control, self.services) = (control, services)
@@ -72,6 +75,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         throws(ConnectError)
     {
         defer {
+            if let verified { services.worker.verifiedTasks.remove(verified.task) }
             task.take()?.stop()
             producer.close()
         }
@@ -116,6 +120,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             }
             .waitForSuccess("start the task", interruption)
         case .beginIteration:
+            try serveVerifications()
             stateMachine.iterationBegan(
                 isPaused: control.confirmPauseState(),
                 isCommitRequested: exchange(&services.isCommitRequested, with: false),
@@ -155,6 +160,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             }
         case .commitTransaction:
             try endTransaction(.commit)
+            verified?.task.confirmRecords()
             services.record(.transactionSize, transactionSize)
             control.confirmProgress()
         case .abortTransaction: try endTransaction(.abort)
@@ -193,6 +199,26 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             }
         }
         producer.setOptions(options)
+        guard let checks = (task as? any VerifiableSourceTask)?.checks else { return }
+        let connection = VerifiedTask(checks: checks)
+        verified = (connection, nil)
+        try services.worker.verifiedTasks.add(connection, services)
+    }
+
+    /// Shows the states of a capture task's tables, and completes the delivery of the records of a repair.
+    private func serveVerifications() throws(ConnectError) {
+        guard let (connection, version) = verified else { return }
+        let checks = connection.checks
+        if let ledger = checks.withState({ $0.ledger.version == version ? nil : $0.ledger }) {
+            services.publish(tables: ledger.statuses(runsChecks: checks.settings.mode != .off))
+            verified?.publishedVersion = ledger.version
+        }
+        guard connection.hasUnconfirmedRecords else { return }
+        if stateMachine.boundary != nil {
+            services.isCommitRequested = true
+        } else if try producer.waitUntilAcknowledged(for: Self.keepAliveInterval) {
+            connection.confirmRecords()
+        }
     }
 
     // MARK: The task's context
@@ -217,12 +243,16 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
 
     private func pollTask() throws(ConnectError) {
         let start = services.uptime
-        let records: [SourceRecord]
+        var records: [SourceRecord]
         do { records = try task?.poll() ?? [] } catch {
             if error.isRetriable { services.countRetry(after: error) }
             throw error
         }
         services.reportRetryCause(stall)
+        // The records of a repair follow a converted batch, so an idle task needs a batch that has no effect.
+        if records.isEmpty, verified?.task.hasQueuedRecords == true {
+            records = [SourceRecord(sourcePartition: [:], sourceOffset: nil, record: nil)]
+        }
         stateMachine.recordsPolled(records, now: SystemClock.monotonic())
         guard !records.isEmpty else { return }
         services.record(.pollTime, since: start)
@@ -276,6 +306,10 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             unconfirmedRecords?[firstToken + UInt64(batch.count)] = source
             batch.append(encoded)
             bytes += (encoded.key?.count ?? 0) + (encoded.value?.count ?? 0)
+        }
+        for record in verified?.task.repairRecords(after: batch) ?? [] {
+            if record.topic != lastTopic { try prepareTopic(topic: record.topic) }
+            batch.append(record)
         }
         stateMachine.recordsConverted(count: count, hasOutput: !batch.isEmpty)
         services.incrementCounter(.polled, count)

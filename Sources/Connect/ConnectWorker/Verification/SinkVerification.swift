@@ -73,7 +73,7 @@ final class SinkVerification {
                 continue
             }
             session.comparison.countAsSkipped(
-                0, in: try session.comparison.addToGroup(table: "(unknown)", topic: topic).group,
+                0, in: try session.comparison.addToGroup(table: "(unknown)", topic: topic),
                 because:
                     "Kafka has deleted all records of the topic \(topic), so its table cannot be compared."
             )
@@ -120,7 +120,7 @@ final class SinkVerification {
             let record = change.record
             let group = try session.comparison.addToGroup(
                 table: change.table, topic: record.origin.topic
-            ).group
+            )
             groups[change.table] = group
             switch change.effect {
             case .failure(let error):
@@ -163,7 +163,7 @@ final class SinkVerification {
                 try session.reportProgress("reading \(table)", completed: count)
             }
             count += 1
-            try session.comparison.add(row, from: TableRowOrigin(number: count), to: group)
+            try session.comparison.add(row, to: group)
         }
     }
 }

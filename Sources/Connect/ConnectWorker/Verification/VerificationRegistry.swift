@@ -131,7 +131,7 @@ final class VerificationRegistry: Sendable {
             throw RequestError(
                 404,
                 "The connector \(connector) has no verification. "
-                    + "A verification is lost when the leader of the workers restarts or changes."
+                    + "A verification is lost when its worker restarts, or when the connector's task moves."
             )
         }
         return found
@@ -154,7 +154,7 @@ final class VerificationRegistry: Sendable {
             ) {
                 self.setState(.running($0), of: services.connectorName)
             }
-            let results = try Self.compareTables(in: session)
+            let results = try session.compareTables()
             let outcome = VerificationOutcome(of: results)
             services.log.info(
                 "verificationCompleted", ["outcome": outcome.rawValue, "tables": results.count])
@@ -171,24 +171,5 @@ final class VerificationRegistry: Sendable {
             services.log.warn("verificationFailed", ["cause": cause])
             return .failed(cause)
         }
-    }
-
-    private static func compareTables(in session: VerificationSession) throws
-        -> [TableComparisonResult]
-    {
-        // If a converter or a transform replaces NULL with a default, it changes table rows and topic records alike.
-        // The comparison cannot detect that replacement, so the verification reports the replacement as a warning.
-        let nullWarnings = NullReplacementWarnings { [unowned session] in session.addWarning($1) }
-        session.pipeline.nullWarnings = nullWarnings
-        var results: [TableComparisonResult] = []
-        try nullWarnings.recorder.record {
-            let connector = try session.services.makeConnector()
-            if let source = connector as? any VerifiableSource {
-                results = try SourceVerification(session, reader: source.openCapturedTables()).run()
-            } else if let sink = connector as? any VerifiableSink {
-                results = try SinkVerification(session, reader: sink.openWrittenTables()).run()
-            }
-        }
-        return results
     }
 }

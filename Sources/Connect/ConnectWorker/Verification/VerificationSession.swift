@@ -5,12 +5,15 @@ internal import ConnectVerification
 internal import Model
 internal import Platform
 internal import Ports
+internal import Records
 
 /// The options of a verification, which are the body of the request that starts the verification.
 struct VerificationOptions: Equatable {
     /// The names of the tables to compare. An empty list selects all tables.
     var tables: [String] = []
     var repairs = false
+    /// The maximum number of rows and records per second of a background check, or nil if a user waits for the result.
+    var backgroundRate: Int?
 
     func selects(_ table: String) -> Bool { tables.isEmpty || tables.contains(table) }
 }
@@ -19,6 +22,8 @@ struct VerificationOptions: Equatable {
 struct VerifiedConnectorState: Sendable {
     /// False if the connector is paused or stopped, so that its offsets do not advance.
     let isStarted: Bool
+    /// The connector's capture task, if the task is running on this worker.
+    let task: VerifiedTask?
     /// Returns the current error of the connector or of its first failed task, or nil if nothing has failed.
     let readFailure: @Sendable () throws -> String?
 }
@@ -26,13 +31,18 @@ struct VerifiedConnectorState: Sendable {
 /// The clients, converters and methods that source and sink verifications share. A session is not thread-safe.
 final class VerificationSession {
     private static let warningsMax = 20
-    private static let offsetPollInterval = Duration.milliseconds(500)
+    private static let offsetPollInterval = Duration.milliseconds(250)
+    private static let taskPollInterval = Duration.milliseconds(20)
 
     let services: PluginServices
     let options: VerificationOptions
     let pipeline: RecordPipeline
     let scanner: TopicScanner
-    let comparison: TableComparison
+    private(set) var comparison: TableComparison
+    /// The number of table rows and topic records that the verification of a capture connector has read.
+    private(set) var readCount: Int64 = 0
+    /// The time before which the rate limit allows no further read.
+    private var nextRead = Duration.zero
     private(set) var warnings: [String] = []
     private let connector: VerifiedConnectorState
     private let onProgress: (TaskProgress) -> Void
@@ -53,6 +63,25 @@ final class VerificationSession {
         scanner = try TopicScanner(services, role: isRemote ? .producer : .consumer)
         comparison = TableComparison(
             isSink ? .topicToTable : .tableToTopic, makeFile: Self.makeTemporaryFile)
+    }
+
+    var task: VerifiedTask? { connector.task }
+    private var stallTimeout: Duration {
+        services.worker.config[WorkerSetting.flushInterval] * 2 + .seconds(60)
+    }
+
+    /// Replaces the comparison of a capture connector with an empty comparison.
+    func beginComparison() {
+        comparison = TableComparison(.tableToTopic, makeFile: Self.makeTemporaryFile)
+    }
+
+    /// Counts a row or a record, and sleeps if a background check is ahead of its rate.
+    func countRead() throws(ConnectError) {
+        readCount += 1
+        guard let rate = options.backgroundRate else { return }
+        let now = services.uptime
+        nextRead = max(nextRead, now - Self.taskPollInterval) + .seconds(1) / rate
+        if nextRead - now > Self.taskPollInterval { try services.sleep(for: nextRead - now) }
     }
 
     func addWarning(_ warning: String) {
@@ -84,6 +113,16 @@ final class VerificationSession {
         }
     }
 
+    /// Decodes a record as a consumer would decode it.
+    func decode(_ record: ProducerRecord) throws(RecordFailure) -> ConnectRecord {
+        try decode(
+            ConsumerRecord(
+                partition: TopicPartition(record.topic, 0), offset: .zero, timestamp: .none,
+                timestampType: .createTime, leaderEpoch: .none, key: record.key,
+                value: record.value,
+                headers: record.headers))
+    }
+
     /// Counts a row or a record as skipped after a converter or a transform has rejected it. This method rethrows an
     /// error that is not caused by the data, such as an unavailable schema registry.
     func countAsSkipped(_ subject: String, in group: Int, after error: ConnectError)
@@ -101,7 +140,6 @@ final class VerificationSession {
     func waitForConnector<Offsets: Equatable>(
         _ check: () throws -> (offsets: Offsets, isCaughtUp: Bool)
     ) throws {
-        let stallTimeout = services.worker.config[WorkerSetting.flushInterval] * 2 + .seconds(60)
         var latest: (offsets: Offsets, time: Duration)?
         while case (let offsets, false) = try check() {
             if let failure = try connector.readFailure() {
@@ -127,10 +165,77 @@ final class VerificationSession {
         }
     }
 
-    func compareTablesWithTopics() throws -> [TableComparisonResult] {
-        try comparison.compare {
-            try reportProgress("comparing ranges of keys", completed: Int64($0), total: Int64($1))
+    /// Waits until Kafka has all changes that the database has committed so far.
+    func waitUntilStreamed(by reader: any CapturedTableReader) throws {
+        try reader.markLogPosition()
+        try waitUntilMarkIsReached(by: reader)
+    }
+
+    func waitUntilMarkIsReached(by reader: any CapturedTableReader) throws {
+        try waitForConnector {
+            let offsets = try services.storedOffsets().read(services.interruption)
+            let isReached = try reader.isMarkReached(by: offsets)
+            if !isReached { task?.checks.withState { $0.isOffsetRequested = true } }
+            return (offsets, isReached)
         }
+    }
+
+    /// Waits until queries see all transactions that the running task has streamed so far.
+    func waitUntilStreamIsVisible() throws {
+        guard let checks = task?.checks else { return }
+        let request = checks.withState { state in
+            state.visibility.requested += 1
+            return state.visibility.requested
+        }
+        try waitForTask("waiting until the streamed transactions are visible") {
+            checks.withState { $0.visibility.confirmed >= request }
+        }
+    }
+
+    /// Waits for a condition that the running task brings about. Throws if the task ends or stalls.
+    func waitForTask(_ activity: String, until isDone: () -> Bool) throws {
+        let start = services.uptime
+        while !isDone() {
+            guard task?.end.isRequested == false, services.uptime - start < stallTimeout else {
+                let failure = try connector.readFailure().map { " \($0)" } ?? ""
+                throw ConnectError(
+                    .failed,
+                    "The task has stopped or stalled while the verification was \(activity).\(failure)",
+                    remedy:
+                        "Check the connector's status, and repeat the verification when its task is running."
+                )
+            }
+            try reportProgress(activity)
+            try services.sleep(for: Self.taskPollInterval)
+        }
+    }
+
+    func compareTablesWithTopics(
+        onDifference: (TableComparison.DifferingKey) throws -> Void = { _ in }
+    ) throws -> [TableComparisonResult] {
+        try comparison.compare(
+            onProgress: {
+                try reportProgress(
+                    "comparing ranges of keys", completed: Int64($0), total: Int64($1))
+            }, onDifference: onDifference)
+    }
+
+    /// Runs the verification of the session's connector.
+    func compareTables() throws -> [TableComparisonResult] {
+        // If a converter or a transform replaces NULL with a default, it changes table rows and topic records alike.
+        // The comparison cannot detect that replacement, so the verification reports the replacement as a warning.
+        let nullWarnings = NullReplacementWarnings { [unowned self] in addWarning($1) }
+        pipeline.nullWarnings = nullWarnings
+        var results: [TableComparisonResult] = []
+        try nullWarnings.recorder.record {
+            let connector = try services.makeConnector()
+            if let source = connector as? any VerifiableSource {
+                results = try SourceVerification(self, reader: source.openCapturedTables()).run()
+            } else if let sink = connector as? any VerifiableSink {
+                results = try SinkVerification(self, reader: sink.openWrittenTables()).run()
+            }
+        }
+        return results
     }
 
     /// Adds a warning for each topic that differs from its table and whose oldest records Kafka has deleted.

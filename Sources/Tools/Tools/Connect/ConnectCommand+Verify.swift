@@ -80,8 +80,6 @@ private struct VerificationReport {
     private var conclusion: String {
         switch response["outcome"]?.string {
         case "equal": "The tables and the topics are equal."
-        case "different" where tables.contains { $0["isSnapshotRequested"]?.bool == true }:
-            "The tables and the topics differ. Repeat the command to check the result of the repair."
         case "different": "The tables and the topics differ."
         default:
             tables.isEmpty
@@ -106,8 +104,10 @@ private struct VerificationReport {
             lines.append(
                 count > 1 ? "\(cause) In total, \(count) rows and records were skipped." : cause)
         }
-        if table["isSnapshotRequested"]?.bool == true {
-            lines.append("An incremental snapshot of the missing and different rows was requested.")
+        if let count = table["repaired"]?.number?.int64, count > 0 {
+            lines.append(
+                "The connector has written events for \(count) \(count == 1 ? "row" : "rows") that differed."
+            )
         }
         return lines.isEmpty
             ? [] : ["", joinedNames(table["tables"]) + ":"] + lines.map { "  " + $0 }

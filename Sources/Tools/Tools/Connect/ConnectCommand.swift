@@ -47,7 +47,7 @@ package struct ConnectCommand: Tool {
             "With verify: compare only this table. The option may be repeated."),
         Flag(
             "repair",
-            "With verify: request an incremental snapshot of the missing and different rows."),
+            "With verify: write the events that make the topics equal to the tables."),
         Flag(
             "worker-config", .value("file"),
             "With check: the properties of the worker that would run the connectors."),

@@ -1,4 +1,5 @@
 internal import ConnectCore
+internal import Model
 internal import TextFormats
 internal import ToolKit
 
@@ -26,11 +27,19 @@ struct ConnectorStatus {
                     "total": member($0, "total"),
                 ])
             }
+            let tables = (task["tables"]?.array ?? []).map {
+                JSONValue(fields: [
+                    "table": member($0, "table"), "state": member($0, "state"),
+                    "checkedAt": member($0, "checked_at"),
+                    "differingRows": member($0, "differing_rows"), "detail": member($0, "detail"),
+                ])
+            }
             return JSONValue(fields: [
                 "id": member(task, "id"), "state": member(task, "state"),
                 "workerId": member(task, "worker_id"),
                 "trace": member(task, "trace"), "retrying": member(task, "retrying"),
                 "progress": progress ?? .null, "warnings": task["warnings"] ?? .array([]),
+                "tables": .array(tables),
             ])
         }
         return JSONValue(fields: [
@@ -115,8 +124,23 @@ struct ConnectorStatus {
                 "\n\(label) has a warning: \($0)"
             }
         }
-        return TextTable.aligned([["NAME", "STATE", "WORKER", "PROGRESS"]] + rows) + errors
-            + warnings
+        return TextTable.aligned([["NAME", "STATE", "WORKER", "PROGRESS"]] + rows) + tableLines
+            + errors + warnings
+    }
+
+    /// The verification states of a capture connector's tables, or an empty array for other connectors.
+    private var tableLines: [String] {
+        let tables: [JSONValue] = tasks.flatMap { $0["tables"]?.array ?? [] }
+        let rows = tables.map { table -> [String] in
+            let time: Int64? = table["checked_at"]?.number?.int64
+            let cells: [String?] = [
+                table["table"]?.string, table["state"]?.string, time.map { Timestamp($0).iso8601 },
+                table["differing_rows"]?.text(), table["detail"]?.string,
+            ]
+            return cells.map { $0 ?? "" }
+        }
+        let header = ["TABLE", "VERIFICATION", "LAST-CHECK", "DIFFERING-ROWS", "DETAILS"]
+        return rows.isEmpty ? [] : [""] + TextTable.aligned([header] + rows)
     }
 
     /// Returns the text of the member `progress` of a task or a verification, or nil if the member is absent.

@@ -108,6 +108,14 @@ class ChangeCaptureTestCase(WorkerTestCase):
             lambda: f"{texts} in {self.status(name)}",
         )
 
+    def tables(self):
+        """Returns the verification status of each table, by the table's name."""
+        tasks = json.loads(self.status()).get("tasks") or [{}]
+        return {each["table"]: each for each in tasks[0].get("tables", [])}
+
+    def wait_for_tables(self, states):
+        eventually(lambda: {name: each["state"] for name, each in self.tables().items()} == states, self.status)
+
     def resume_connector(self):
         self.worker.request("PUT", f"/connectors/{self.name}/resume")
 
@@ -168,6 +176,10 @@ class ChangeCaptureTestCase(WorkerTestCase):
         actual = {each["key"]: " ".join([each["finding"], *each["columns"]]) for each in table["examples"]}
         self.assertEqual((actual, result["outcome"]), (expected, "different" if expected else "equal"), result)
         return table
+
+    def assert_repairs(self, count, *options):
+        result = self.verify("--repair", *options)
+        self.assertEqual((result["outcome"], [each["repaired"] for each in result["tables"]]), ("equal", [count]))
 
     def assert_verify_fails(self, text, *options, name=None):
         done = run(*self.verify_command(*options, name=name), check=False)

@@ -1,0 +1,121 @@
+package import ConnectAPI
+package import ConnectDatabase
+internal import ConnectVerification
+internal import TextFormats
+
+/// The task's side of the background verification (decision 0375). This class requests checks, keeps the ledger in the
+/// task's offsets, and handles the requests of the verifying threads. It is confined to the task's thread.
+package final class CheckRequester {
+    package static let offsetKey = "verified_tables"
+    /// The starts and the ends of the names of the settings that determine the topic, the key or the value of a record.
+    private static let recordSettings = (
+        prefixes: [
+            "column.", "key.converter", "message.key.", "predicates", "topic.delimiter",
+            "transforms", "value.converter",
+        ],
+        suffixes: [".adjustment.mode", ".handling.mode", ".precision.mode", ".unknown.datatypes"]
+    )
+
+    package let warnings: TaskWarnings
+    /// The ledger as of the last call of `finishBatch`, in its form for an offset.
+    package private(set) var stored: String?
+
+    private let checks: TableChecks
+    private let settings: CaptureSettings
+    private let settingsDigest: String
+    private var storedVersion: Int?
+
+    /// Restores the ledger from the task's offset. From now on, each warning about lost changes requests a check.
+    package init(_ writer: EventWriter, warnings: TaskWarnings, offset: SourceOffset?)
+        throws(ConnectError)
+    {
+        (checks, settings, self.warnings) = (writer.checks, writer.settings, warnings)
+        let (prefixes, suffixes) = Self.recordSettings
+        let relevant = settings.config.properties.filter { name, _ in
+            prefixes.contains { name.hasPrefix($0) } || suffixes.contains { name.hasSuffix($0) }
+        }
+        settingsDigest = TableCheckLedger.digest(
+            of: relevant.map { "\($0)=\($1)" }.sorted().joined(separator: "\n"))
+        if let json = try offset?.json(of: Self.offsetKey, named: Self.offsetKey) {
+            let ledger = TableCheckLedger(stored: json, settingsDigest: settingsDigest)
+            checks.withState { $0.ledger = ledger }
+        }
+        warnings.onWarning = { [checks] kind, subject in
+            guard LossWarnings.lostChangeKinds.contains(kind) else { return }
+            let event = "The task has warned of lost changes (\(kind))"
+            checks.withState {
+                if $0.ledger.contains(subject) {
+                    $0.ledger.requestCheck(of: subject, because: event, isRecurring: true)
+                } else {
+                    $0.ledger.requestChecksOfAllTables(because: event)
+                }
+            }
+        }
+    }
+
+    /// Records the captured tables, and warns of the tables that no longer exist.
+    ///
+    /// - Parameter tables: Each table with a text that changes when the table's rows may have changed without events.
+    /// - Parameter existing: All tables of the database.
+    /// - Parameter readsExistingRows: False if `snapshot.mode` omits the rows from before the connector's first start.
+    package func update(
+        to tables: [(name: TableName, fingerprint: String)], existing: [TableName],
+        readsExistingRows: Bool
+    ) throws {
+        var (fingerprints, exemptions) = ([String: String](), [String: String]())
+        for (name, fingerprint) in tables where name.description != settings.signalTable {
+            fingerprints[name.description] = fingerprint
+            let setting = readsExistingRows ? try settingThatOmitsRows(of: name) : "snapshot.mode"
+            exemptions[name.description] = setting.map {
+                "The setting \($0) omits rows of the table."
+            }
+            warnings.set("tableDropped", about: name.description, nil)
+        }
+        let removed = checks.withState {
+            $0.ledger.update(to: fingerprints, exemptions: exemptions)
+        }
+        for name in Set(removed).subtracting(existing.map(\.description)).sorted() {
+            warnings.set(
+                "tableDropped", about: name,
+                "The table \(name) was dropped, renamed or hidden from the database user. Its topic has no delete "
+                    + "events for the table's rows. Check the consumers that keep a copy of the table."
+            )
+        }
+    }
+
+    private func settingThatOmitsRows(of table: TableName) throws -> String? {
+        if settings[CaptureKeys.skippedOperations].contains(where: ["c", "u", "d"].contains) {
+            return CaptureKeys.skippedOperations.name
+        }
+        if settings.snapshotQuery(for: table) != nil { return CaptureKeys.snapshotOverrides.name }
+        let isRead = try SnapshotRequest(.initial).tables(settings).accepts(table.description)
+        return isRead ? nil : CaptureKeys.snapshotTables.name
+    }
+
+    /// Releases the verifications that wait until all streamed transactions are visible to queries.
+    package func confirmVisibility(if isStreamVisible: () throws -> Bool) rethrows {
+        let (requested, confirmed) = checks.withState { $0.visibility }
+        guard requested > confirmed, try isStreamVisible() else { return }
+        checks.withState { $0.visibility.confirmed = requested }
+    }
+
+    func snapshotCompleted() { checks.withState { $0.ledger.requestChecksOfDifferingTables() } }
+
+    /// Updates `stored` at the end of a batch. Returns true if a verification waits for the task's next offset.
+    package func finishBatch(snapshots: [SnapshotRequest]) -> Bool {
+        let isSnapshotRunning = snapshots.first?.isPaused == false
+        let (ledger, isOffsetRequested) = checks.withState { [storedVersion] in
+            $0.isSnapshotRunning = isSnapshotRunning
+            return (
+                $0.ledger.version == storedVersion ? nil : $0.ledger,
+                exchange(&$0.isOffsetRequested, with: false)
+            )
+        }
+        if let ledger {
+            (stored, storedVersion) = (
+                ledger.stored(settingsDigest: settingsDigest), ledger.version
+            )
+        }
+        return isOffsetRequested
+    }
+}

@@ -1,0 +1,52 @@
+internal import ConnectCapture
+
+/// The foreign keys with CASCADE or SET NULL. The storage engine performs their changes, so the binlog lacks them.
+struct CascadingKeys {
+    struct Key {
+        var parent: TableName
+        var child: TableName
+        var cascadesDeletes: Bool
+        var cascadesUpdates: Bool
+    }
+
+    /// The captured tables that a delete or an update of each table can change, directly or through other tables.
+    private var afterDelete: [TableName: [TableName]] = [:]
+    private var afterUpdate: [TableName: [TableName]] = [:]
+    private var causes: [TableName: [String]] = [:]
+
+    init() {}
+
+    init(_ keys: [Key], captured: Set<TableName>) {
+        let children = Dictionary(
+            grouping: keys.filter { $0.cascadesDeletes || $0.cascadesUpdates }, by: \.parent)
+        func descendants(through first: [Key]) -> [TableName] {
+            var (found, unvisited) = (Set<TableName>(), first)
+            while let key = unvisited.popLast() {
+                if found.insert(key.child).inserted { unvisited += children[key.child] ?? [] }
+            }
+            return found.intersection(captured).sorted()
+        }
+        for (parent, direct) in children {
+            afterDelete[parent] = descendants(through: direct.filter(\.cascadesDeletes))
+            afterUpdate[parent] = descendants(through: direct.filter(\.cascadesUpdates))
+            for child in afterDelete[parent] ?? [] {
+                causes[child, default: []].append("d \(parent)")
+            }
+            for child in afterUpdate[parent] ?? [] {
+                causes[child, default: []].append("u \(parent)")
+            }
+        }
+    }
+
+    var isEmpty: Bool { causes.isEmpty }
+
+    /// Returns the captured tables that a delete or an update of `parent` can change without events.
+    func tablesAffected(by operation: EventWriter.Operation, of parent: TableName) -> [TableName] {
+        (operation == .delete ? afterDelete[parent] : afterUpdate[parent]) ?? []
+    }
+
+    /// Returns a text that lists the operations that can change a table without events.
+    func fingerprint(of table: TableName) -> String {
+        (causes[table] ?? []).sorted().joined(separator: ",")
+    }
+}

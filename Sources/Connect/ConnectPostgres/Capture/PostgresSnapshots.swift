@@ -1,0 +1,110 @@
+internal import ConnectAPI
+internal import ConnectCapture
+internal import ConnectDatabase
+internal import SQLClient
+
+/// The source of snapshot parts for PostgreSQL. Each part is a transaction, which is related to the replication stream
+/// by the set of transactions that are visible to it (decision 0111).
+final class PostgresSnapshots: SnapshotSource {
+    /// The number of recently streamed transactions that are checked for visibility in a new snapshot. Older
+    /// transactions are certainly visible, because a streamed transaction is invisible only until its commit finishes.
+    private static let recentTransactionsMax = 8_192
+
+    /// The replication stream, or nil with `snapshot.mode=initial_only`.
+    var stream: PostgresReplicationStream?
+
+    private let catalog: PostgresCatalog
+    private let decoder: ChangeDecoder
+    private let writer: PostgresEventWriter
+    private let cancellation: SQLCancellation
+    private var connection: PostgresCatalog?
+    private var tables: [PostgresCatalog.Table] = []
+    private var recentTransactions: [UInt32] = []
+    private weak var reader: SnapshotReader?
+    /// True once the stream has begun a transaction that `reader` does not see.
+    private var isOvertaken = false
+
+    init(
+        catalog: PostgresCatalog, decoder: ChangeDecoder, writer: PostgresEventWriter,
+        cancellation: SQLCancellation
+    ) {
+        (self.catalog, self.decoder) = (catalog, decoder)
+        (self.writer, self.cancellation) = (writer, cancellation)
+    }
+
+    var isInTransaction: Bool { decoder.isInTransaction }
+
+    /// Records that the stream has begun a transaction.
+    func transactionBegan(_ id: UInt32) {
+        if reader?.visibility.contains(id) == false { isOvertaken = true }
+        assumeStreamed(transaction: id)
+    }
+
+    /// Records that the task has returned events of a transaction, possibly in an earlier session.
+    func assumeStreamed(transaction id: UInt32) {
+        if recentTransactions.count == 2 * Self.recentTransactionsMax {
+            recentTransactions.removeFirst(Self.recentTransactionsMax)
+        }
+        recentTransactions.append(id)
+    }
+
+    /// Returns true if all streamed transactions are visible to new queries.
+    func isStreamVisible() throws -> Bool {
+        try containsStream(catalog.connection.currentVisibility())
+    }
+
+    private func containsStream(_ visibility: SnapshotVisibility) -> Bool {
+        guard recentTransactions.allSatisfy(visibility.contains) else { return false }
+        recentTransactions.removeAll(keepingCapacity: true)
+        return true
+    }
+
+    func listTables(for request: SnapshotRequest) throws -> [Int64] {
+        let filter = try request.tables(catalog.settings.common)
+        tables = try catalog.tablesWithEvents(among: catalog.tables()).filter {
+            try filter.accepts($0.name.description)
+        }
+        return tables.map(\.estimatedRows)
+    }
+
+    func beginPart(of request: SnapshotRequest, at position: CapturePosition) throws
+        -> SnapshotAttempt
+    {
+        try beginPart(of: request, exported: nil)
+    }
+
+    /// - Parameter exported: The snapshot of a new slot, and the position at which the slot's stream starts.
+    func beginPart(of request: SnapshotRequest, exported: (name: String, lsn: LSN)?) throws
+        -> SnapshotAttempt
+    {
+        let connection =
+            try connection
+            ?? PostgresCatalog(
+                catalog.settings, warnings: catalog.warnings, cancellation: cancellation)
+        self.connection = connection
+        let reader = try SnapshotReader(
+            request, tables: tables, exported: exported, catalog: connection, writer: writer)
+        // Retry a snapshot that misses a streamed transaction, because its rows would be older than the task's events.
+        guard containsStream(reader.visibility) else {
+            try connection.connection.executeScript("ROLLBACK")
+            return .postponed
+        }
+        if let changed = try reader.lockTables() {
+            catalog.warnings.log.info("snapshotRepeatedAfterDDL", ["table": changed])
+            return .tablesChanged
+        }
+        (self.reader, isOvertaken) = (reader, false)
+        try stream?.sendStatus(requestsReply: true)
+        return .began(reader)
+    }
+
+    func readiness(at position: inout CapturePosition) -> SnapshotReadiness {
+        guard let watermark = reader?.watermark else { return .obsolete }
+        let hasReached = !decoder.isInTransaction && position.commit ?? .zero >= watermark
+        guard isOvertaken || hasReached || stream == nil else { return .waiting }
+        position.snapshotLSN = watermark
+        return .due
+    }
+
+    func closeConnections() { connection = nil }
+}

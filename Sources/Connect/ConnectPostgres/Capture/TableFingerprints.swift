@@ -1,0 +1,79 @@
+internal import ConnectCapture
+internal import ConnectDatabase
+internal import SQLClient
+
+/// The query that detects DDL, which the replication stream does not report (decision 0375).
+///
+/// The fingerprint of a table consists of the `xmin` of each catalog row that defines or publishes the table or one of
+/// its partitions. An `xmin` also reveals a change that was later reverted.
+struct TableFingerprints {
+    let catalog: PostgresCatalog
+    let coverage: PublicationCoverage
+
+    private var settings: PostgresSettings { catalog.settings }
+
+    /// Returns the tables that have a topic, and their fingerprints.
+    func read() throws -> [(name: TableName, fingerprint: String)] {
+        let versions = try readVersions()
+        let trees = Dictionary(grouping: coverage.tables, by: \.rootID)
+        // If the connector has no list of tables and does not maintain the publication, the user selects the tables
+        // through the publication.
+        let usesFilters =
+            !settings[CaptureKeys.tablesIncluded].isEmpty
+            || settings[PostgresKeys.publicationMode] == .filtered
+        return try catalog.tablesWithEvents(among: coverage.tables)
+            .filter { usesFilters || coverage.isStreamed($0) || $0.isUnlogged }
+            .map { table in
+                let members = table.isPartitioned ? trees[table.rootID] ?? [] : [table]
+                let texts = members.map { member in
+                    let version = versions[member.id]
+                    // The server's statistics are the only trace of the writes that the stream omits.
+                    let isLogged = coverage.isStreamed(member) && version?.isFiltered == false
+                    return "\(version?.catalog ?? "")+\(isLogged ? "" : version?.writes ?? "")"
+                }
+                return (table.name, texts.joined(separator: " "))
+            }
+    }
+
+    /// Returns, by OID, the versions of each table's catalog rows, the table's number of written rows, and whether the
+    /// publication omits some operations or rows.
+    private func readVersions() throws
+        -> [UInt32: (catalog: String, writes: String, isFiltered: Bool)]
+    {
+        let hasFilters = catalog.connection.serverVersion >= 150_000
+        let schemas = """
+            (SELECT string_agg(n.xmin::text, ',' ORDER BY n.oid) FROM pg_publication_namespace n
+                WHERE pnpubid = p.oid AND pnnspid IN (SELECT relnamespace FROM pg_class WHERE oid = ANY (lineage)))
+            """
+        let rowFilter = """
+            EXISTS (SELECT FROM pg_publication_rel
+                WHERE prpubid = p.oid AND prrelid = ANY (lineage) AND prqual IS NOT NULL)
+            """
+        let query: SQLStatement = """
+            SELECT c.oid, concat_ws('/', c.oid, c.xmin, c.relfilenode, p.xmin, \(sql: hasFilters ? schemas : "''"),
+                    (SELECT xmin FROM pg_namespace WHERE oid = c.relnamespace),
+                    (SELECT string_agg(concat(a.xmin, ':', (SELECT sum(e.xmin::text::bigint) FROM pg_enum e
+                            JOIN pg_type t ON enumtypid IN (t.oid, typelem, typbasetype) WHERE t.oid = atttypid)),
+                        ',' ORDER BY attnum) FROM pg_attribute a WHERE attrelid = c.oid AND attnum > 0),
+                    (SELECT string_agg(concat(indexrelid, indisprimary, indisreplident, indisvalid), ','
+                        ORDER BY indexrelid) FROM pg_index WHERE indrelid = c.oid AND indisunique),
+                    (SELECT string_agg(r.xmin::text, ',' ORDER BY r.oid) FROM pg_publication_rel r
+                        WHERE prpubid = p.oid AND prrelid = ANY (lineage)),
+                    (SELECT string_agg(i.xmin::text, ',' ORDER BY inhrelid) FROM pg_inherits i
+                        WHERE inhrelid = ANY (lineage))),
+                (pg_stat_get_tuples_inserted(c.oid) + pg_stat_get_tuples_updated(c.oid)
+                    + pg_stat_get_tuples_deleted(c.oid))::text,
+                NOT (pubinsert AND pubupdate AND pubdelete) OR \(sql: hasFilters ? rowFilter : "false")
+            FROM pg_class c LEFT JOIN pg_publication p ON pubname = \(settings[PostgresKeys.publication]),
+                LATERAL (SELECT ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)) || c.oid) l(lineage)
+            WHERE c.relkind IN ('r', 'p') AND c.oid >= 16384 AND c.relpersistence <> 't'
+            """
+        let rows = try catalog.connection.rows(query, count: 4).map {
+            (
+                $0[0].objectID,
+                (catalog: $0[1].text ?? "", writes: $0[2].text ?? "", isFiltered: $0[3].isTrue)
+            )
+        }
+        return Dictionary(rows) { first, _ in first }
+    }
+}

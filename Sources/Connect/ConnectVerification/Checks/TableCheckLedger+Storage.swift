@@ -1,0 +1,73 @@
+package import TextFormats
+
+/// The form of the ledger in a source offset. The form may omit any table, because an omitted table is checked again.
+extension TableCheckLedger {
+    private static let storedBytesMax = 16_384
+    /// The approximate size in bytes of the punctuation of one table.
+    private static let overheadBytes = 6
+    private static let restoredSuspicion =
+        "An event before the task's start may have changed rows without change events"
+    private static let restoredExemption = "The connector's settings omit rows of the table."
+
+    /// Restores a ledger. Each table that is neither verified nor exempt needs another check.
+    ///
+    /// - Parameter settingsDigest: A digest of the settings that determine the records. If the stored digest differs,
+    ///   the verified tables also need another check.
+    package init(stored json: JSONValue, settingsDigest: String) {
+        self.init()
+        isComplete = json["complete"]?.bool ?? false
+        let hasSameSettings = json["settings"]?.string == settingsDigest
+        for member in json["tables"]?.members ?? [] {
+            let parts = (member.value.string ?? "").split(
+                separator: ":", omittingEmptySubsequences: false)
+            guard parts.count == 4 else { continue }
+            let flags = parts[3]
+            var entry = Entry(fingerprint: String(parts[0]))
+            entry.checkedAt = Int64(parts[1]).map { min(max($0, 0), 1 << 60) }
+            entry.suspicion = flags.contains("s") ? Self.restoredSuspicion : nil
+            if let rows = Int64(parts[2]) {
+                entry.outcome =
+                    rows > 0 ? .differs(rows: rows, mayHaveExpired: flags.contains("e")) : .equal
+            } else if flags.contains("x") {
+                entry.outcome = .exempt(Self.restoredExemption)
+            }
+            entries[member.name] = entry
+            let isSettled = flags.contains("x") || (entry.outcome == .equal && hasSameSettings)
+            if flags.contains("p") || !isSettled { requestCheck(of: member.name, because: nil) }
+        }
+    }
+
+    /// Returns the JSON text for an offset. Each table has the form `fingerprint:time:differing rows:flags`.
+    package func stored(settingsDigest: String) -> String {
+        // Suspected tables come first, because only their omission would lose information.
+        let ordered = entries.map { ($1.suspicion == nil ? 1 : 0, $0) }.sorted { $0 < $1 }
+        var (members, bytes) = ([JSONValue.Member](), 0)
+        for (_, name) in ordered {
+            guard let text = entries[name].map(Self.storedText) else { continue }
+            bytes += name.utf8.count + text.utf8.count + Self.overheadBytes
+            guard bytes <= Self.storedBytesMax else { break }
+            members.append(JSONValue.Member(name: name, value: .string(text)))
+        }
+        return JSONValue(fields: [
+            "settings": .string(settingsDigest),
+            "complete": .bool(isComplete && members.count == entries.count),
+            "tables": .object(members),
+        ]).text()
+    }
+
+    /// The flags are `p` (a check is pending), `s` (suspected), `e` (records may have expired) and `x` (exempt).
+    private static func storedText(of entry: Entry) -> String {
+        var flags = (entry.request == nil ? "" : "p") + (entry.suspicion == nil ? "" : "s")
+        var rows = ""
+        switch entry.outcome {
+        case .equal: rows = "0"
+        case .differs(let count, let mayHaveExpired):
+            rows = String(count)
+            if mayHaveExpired { flags += "e" }
+        case .exempt: flags += "x"
+        case .unverifiable, .failed, nil: break
+        }
+        let time = entry.checkedAt.map { String($0) } ?? ""
+        return [entry.fingerprint, time, rows, flags].joined(separator: ":")
+    }
+}

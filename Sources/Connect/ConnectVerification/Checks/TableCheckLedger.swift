@@ -1,0 +1,182 @@
+/// The state machine that records which captured tables are verified, and decides which tables need a check (decision
+/// 0375). All times are in milliseconds since 1970.
+///
+/// A table needs a check until a comparison that began after the latest request has ended with a result.
+package struct TableCheckLedger: Sendable {
+    /// The result of one comparison of a table with its topic.
+    package enum Outcome: Equatable, Sendable {
+        case equal
+        /// `mayHaveExpired` is true if the topic's retention can explain all differences.
+        case differs(rows: Int64, mayHaveExpired: Bool)
+        /// The table cannot be compared completely, for the given reason, and a repetition would not help.
+        case unverifiable(String)
+        /// The comparison has failed for the given reason, and will be repeated.
+        case failed(String)
+        /// The table is not compared, because the given settings make its topic incomplete on purpose.
+        case exempt(String)
+    }
+
+    /// The value that identifies the requests that a comparison can satisfy.
+    package struct Ticket: Sendable {
+        fileprivate let sequence: Int
+
+        /// The ticket of an intermediate result, which satisfies no request.
+        package static let intermediate = Ticket(sequence: -1)
+    }
+
+    struct Request: Sendable {
+        var sequence: Int
+        var notBefore: Int64 = 0
+        /// True if the latest cause of the request is an event that recurs in normal operation.
+        var isRecurring = false
+    }
+
+    struct Entry: Sendable {
+        var fingerprint = TableCheckLedger.digest(of: "")
+        var outcome: Outcome?
+        var checkedAt: Int64?
+        /// The event that may have changed rows without change events since the table was last verified.
+        var suspicion: String?
+        var request: Request?
+        /// The number of consecutive failed comparisons.
+        var failures = 0
+        /// The earliest time for a check after an event that recurs in normal operation.
+        var restsUntil: Int64 = 0
+    }
+
+    private static let retryDelayMin: Int64 = 1_000
+    private static let retryDelayMax: Int64 = 600_000
+    /// The pause before a check for a recurring event, as a multiple of the reading time of the previous check.
+    private static let restFactor: Int64 = 10
+
+    var entries: [String: Entry] = [:]
+    /// True if `entries` had all captured tables at an earlier time, so that a table without an entry is new.
+    var isComplete = false
+    /// A number that changes whenever the status or the stored form may have changed.
+    package private(set) var version = 0
+    private var sequence = 0
+
+    package init() {}
+
+    private var tables: [String] { Array(entries.keys) }
+
+    package func contains(_ table: String) -> Bool { entries[table] != nil }
+
+    /// Records the captured tables, and requests a check of each table that is new or has another fingerprint.
+    ///
+    /// - Parameter fingerprints: A text for each table that changes with the table's definition.
+    /// - Parameter exemptions: For the first update, the reason why a table's topic is incomplete on purpose.
+    /// - Returns: The tables that are no longer captured.
+    package mutating func update(to fingerprints: [String: String], exemptions: [String: String])
+        -> [String]
+    {
+        let removed = entries.keys.filter { fingerprints[$0] == nil }.sorted()
+        for name in removed { entries[name] = nil }
+        if !removed.isEmpty || !isComplete { version += 1 }
+        for (name, text) in fingerprints.sorted(by: { $0.key < $1.key }) {
+            let fingerprint = Self.digest(of: text)
+            if let known = entries[name] {
+                guard known.fingerprint != fingerprint else { continue }
+                requestCheck(of: name, because: "DDL has changed the table or the way it is logged")
+            } else if isComplete {
+                requestCheck(of: name, because: "The table was added to the captured tables")
+            } else if let reason = exemptions[name] {
+                entries[name] = Entry(outcome: .exempt(reason))
+            } else {
+                requestCheck(of: name, because: nil)
+            }
+            entries[name]?.fingerprint = fingerprint
+            version += 1
+        }
+        isComplete = true
+        return removed
+    }
+
+    /// Requests a check of a table.
+    ///
+    /// - Parameter event: A sentence without a final period about the event that may have changed rows without change
+    ///   events, or nil for a routine check.
+    /// - Parameter isRecurring: True if the event can occur at any rate, so that the checks need a pause between them.
+    package mutating func requestCheck(
+        of table: String, because event: String?, isRecurring: Bool = false
+    ) {
+        var entry = entries[table] ?? Entry()
+        if entry.request == nil || (entry.suspicion == nil && event != nil) { version += 1 }
+        sequence += 1
+        let notBefore = isRecurring ? entry.request?.notBefore ?? entry.restsUntil : 0
+        entry.request = Request(sequence: sequence, notBefore: notBefore, isRecurring: isRecurring)
+        entry.suspicion = entry.suspicion ?? event
+        entries[table] = entry
+    }
+
+    package mutating func requestChecksOfAllTables(because event: String, isRecurring: Bool = false)
+    {
+        for name in tables { requestCheck(of: name, because: event, isRecurring: isRecurring) }
+    }
+
+    /// Requests a check of the tables that differ, because a snapshot may have repaired their topics.
+    package mutating func requestChecksOfDifferingTables() {
+        for name in tables where entries[name]?.differingRows != nil {
+            requestCheck(of: name, because: nil)
+        }
+    }
+
+    /// Forgets the suspicious events, because the user has accepted that some tables cannot be verified.
+    package mutating func acceptSuspicions() {
+        for name in tables { entries[name]?.suspicion = nil }
+        version += 1
+    }
+
+    /// Returns the tables whose check can begin, starting with the table whose last check is the oldest.
+    ///
+    /// - Parameter interval: The time between the scheduled checks of a table, or 0 for no schedule.
+    package mutating func dueTables(now: Int64, interval: Int64) -> [String] {
+        let expired = entries.filter {
+            interval > 0 && $1.request == nil && now - ($1.checkedAt ?? 0) >= interval
+        }
+        for name in expired.keys.sorted() { requestCheck(of: name, because: nil) }
+        return entries.filter { $1.request.map { $0.notBefore <= now } ?? false }
+            .map { ($1.checkedAt ?? 0, $0) }.sorted { $0 < $1 }.map(\.1)
+    }
+
+    /// The ticket for a comparison that begins now.
+    package var ticket: Ticket { Ticket(sequence: sequence) }
+
+    /// Records the outcome of a comparison.
+    ///
+    /// - Parameter readingTime: The time in milliseconds for which the comparison has loaded the database and Kafka.
+    package mutating func record(
+        _ outcome: Outcome, of table: String, ticket: Ticket, now: Int64, readingTime: Int64 = 0
+    ) {
+        guard var entry = entries[table] else { return }
+        let isSatisfied = (entry.request?.sequence ?? 0) <= ticket.sequence
+        entry.restsUntil = now + max(Self.retryDelayMin, readingTime * Self.restFactor)
+        if case .failed = outcome {
+            let delay = min(Self.retryDelayMin << min(entry.failures, 20), Self.retryDelayMax)
+            entry.failures += 1
+            entry.request?.notBefore = now + max(delay, readingTime)
+            // A failure does not replace an earlier result, unless the table needs a check and did not differ.
+            if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
+        } else {
+            (entry.outcome, entry.checkedAt, entry.failures) = (outcome, now, 0)
+            if isSatisfied { entry.request = nil }
+            if isSatisfied, outcome == .equal { entry.suspicion = nil }
+            if entry.request?.isRecurring == true { entry.request?.notBefore = entry.restsUntil }
+        }
+        entries[table] = entry
+        version += 1
+    }
+
+    /// Returns a short hash of a text that is the same in all processes. The hash function is FNV-1a.
+    package static func digest(of text: String) -> String {
+        let hash = text.utf8.reduce(0xCBF2_9CE4_8422_2325 as UInt64) {
+            ($0 ^ UInt64($1)) &* 0x100_0000_01B3
+        }
+        return String(hash, radix: 36)
+    }
+}
+
+extension TableCheckLedger.Entry {
+    /// The number of differing rows at the last check, or nil if that check found no difference.
+    var differingRows: Int64? { if case .differs(let rows, _) = outcome { rows } else { nil } }
+}

@@ -1,0 +1,44 @@
+private import Synchronization
+
+/// The state that a capture task shares with the threads that verify its tables (decision 0375).
+package final class TableChecks: Sendable {
+    /// The values of the setting `verification.mode`.
+    package enum Mode: String, CaseIterable, Sendable { case report, repair, off }
+
+    package struct Settings: Sendable {
+        package var mode = Mode.report
+        /// The time between the scheduled checks of a table, or zero for no schedule.
+        package var interval = Duration.zero
+        /// The maximum number of table rows and topic records that a background check reads in a second.
+        package var rowsPerSecond = 1
+        /// Whether the connector writes an event for a deleted row, and whether a tombstone follows that event.
+        package var deletions = (hasEvent: true, hasTombstone: true)
+
+        package init() {}
+    }
+
+    package struct State: Sendable {
+        package var ledger = TableCheckLedger()
+        /// True while the task takes a snapshot, or has not reported its snapshots yet. No check begins meanwhile.
+        package var isSnapshotRunning = true
+        /// True if a verification waits for the task's next offset.
+        package var isOffsetRequested = false
+        /// The number of requests to confirm that all streamed transactions are visible to queries, and the number of
+        /// these requests that the task has confirmed.
+        package var visibility = (requested: 0, confirmed: 0)
+    }
+
+    package let settings: Settings
+    private let state = Mutex(State())
+
+    package init(_ settings: Settings) { self.settings = settings }
+
+    package func withState<Result: Sendable>(_ body: (inout State) -> Result) -> Result {
+        state.withLock { body(&$0) }
+    }
+
+    /// Requests a check of a table. See `TableCheckLedger.requestCheck`.
+    package func request(of table: String, because event: String, isRecurring: Bool = false) {
+        withState { $0.ledger.requestCheck(of: table, because: event, isRecurring: isRecurring) }
+    }
+}

@@ -1,0 +1,73 @@
+package import ConnectAPI
+
+/// The construction of the delete events with which a repair removes a key from a topic.
+///
+/// The row no longer exists, and a record cannot be converted back into a row. The delete event is therefore the key's
+/// last record with the metadata of a *template*, which is another delete event of the table after the transforms.
+extension ChangeEventContents {
+    private static let connectorHeader = "__debezium.context.connectorLogicalName"
+
+    /// Converts a snapshot event into the delete event of the same row.
+    package static func deleteEvent(from snapshotEvent: ConnectRecord) -> ConnectRecord {
+        guard let envelope = snapshotEvent.value.value.struct else { return snapshotEvent }
+        var event = snapshotEvent
+        event.value.value = replacing(
+            ["before": envelope["after"] ?? .null, "after": .null, "op": .string("d")],
+            in: event.value.value)
+        return event
+    }
+
+    /// Returns the value of a delete event for the row in `last`, which is the value of a decoded record.
+    package static func deleteValue(after last: Value, template: Value) -> Value {
+        let fields = template.namedFields ?? []
+        guard let row = last.namedFields?.first(where: { $0.name == "after" })?.value,
+            fields.contains(where: { $0.name == "before" })
+        else {
+            // `ExtractNewRecordState` gives the fields that it adds to the row this prefix by default.
+            return overlaying(fields.filter { $0.name.hasPrefix("__") }, on: last)
+        }
+        let metadata = fields.filter { $0.name != "before" && $0.name != "after" }
+        return replacing(["before": row, "after": .null], in: overlaying(metadata, on: last))
+    }
+
+    /// Returns the `topic.prefix` of the connector that has written a record, or nil if the record does not show it.
+    package static func connectorName(of record: ConnectRecord) -> String? {
+        let source = record.value.value.namedFields?.first { $0.name == "source" }?.value
+        let fields = source?.namedFields ?? []
+        guard fields.contains(where: { $0.name == "connector" }) else {
+            let header = record.headers.last { $0.key == connectorHeader }?.value.value
+            return header?.string
+        }
+        return fields.first { $0.name == "name" }?.value.string
+    }
+
+    /// Copies values into the fields of the same name. `target` keeps its fields, because it may have an older schema.
+    private static func overlaying(_ fields: [(name: String, value: Value)], on target: Value)
+        -> Value
+    {
+        var changes: [String: Value] = [:]
+        for (name, old) in target.namedFields ?? [] {
+            guard let new = fields.first(where: { $0.name == name })?.value else { continue }
+            if let nested = new.namedFields {
+                changes[name] = overlaying(nested, on: old)
+            } else if let schema = target.struct?.schema.field(name)?.schema {
+                if new.isNull ? schema.isOptional : new.kind == schema.kind { changes[name] = new }
+            } else {
+                changes[name] = new
+            }
+        }
+        return replacing(changes, in: target)
+    }
+
+    private static func replacing(_ changes: [String: Value], in target: Value) -> Value {
+        if var contents = target.struct {
+            for field in contents.schema.fields {
+                if let value = changes[field.name] { contents.values[field.index] = value }
+            }
+            return .struct(contents)
+        }
+        guard case .map(let entries) = target else { return target }
+        return .map(
+            entries.map { MapEntry(key: $0.key, value: changes[$0.key.string ?? ""] ?? $0.value) })
+    }
+}

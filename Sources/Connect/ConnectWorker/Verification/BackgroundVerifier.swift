@@ -1,0 +1,54 @@
+internal import ConnectAPI
+internal import ConnectCore
+internal import ConnectVerification
+internal import Model
+internal import Platform
+
+/// The thread that performs the checks that a capture task requests, for as long as the task runs (decision 0375).
+enum BackgroundVerifier {
+    private static let pollInterval = Duration.milliseconds(250)
+    /// The maximum number of tables in one verification. The status shows their results when all of them are compared.
+    private static let tablesMax = 32
+
+    static func start(for task: VerifiedTask, setup: ConnectorSetup, worker: Worker) throws {
+        try SystemThread(name: "connect-check") {
+            Signals.blockBrokenPipesOnCurrentThread()
+            let services = PluginServices(
+                Job(setup.name), setup, worker: worker, interruption: task.end)
+            while !task.end.isRequested {
+                checkDueTables(of: task, services)
+                task.end.sleepUnlessInterrupted(for: pollInterval)
+            }
+        }.detach()
+    }
+
+    private static func checkDueTables(of task: VerifiedTask, _ services: PluginServices) {
+        let (settings, now) = (task.checks.settings, services.currentTimeMillis)
+        let interval = Int64(settings.interval / .milliseconds(1))
+        let due = task.checks.withState {
+            $0.isSnapshotRunning ? [] : $0.ledger.dueTables(now: now, interval: interval)
+        }
+        guard !due.isEmpty else { return }
+        let options = VerificationOptions(
+            tables: Array(due.prefix(tablesMax)), repairs: settings.mode == .repair,
+            backgroundRate: settings.rowsPerSecond)
+        var cause = "The connector no longer captures the table."
+        var unchecked = Set(options.tables)
+        do {
+            let connector = VerifiedConnectorState(isStarted: true, task: task) { nil }
+            let session = try VerificationSession(services, options: options, connector: connector)
+            { _ in }
+            for result in try session.compareTables() { unchecked.subtract(result.tables) }
+        } catch {
+            guard !task.end.isRequested else { return }
+            cause = "\(error)".masking(services.secrets)
+            services.warn("tableCheckFailed", error)
+        }
+        let end = services.currentTimeMillis
+        task.checks.withState { state in
+            for table in unchecked.sorted() {
+                state.ledger.record(.failed(cause), of: table, ticket: .intermediate, now: end)
+            }
+        }
+    }
+}

@@ -1,0 +1,204 @@
+internal import ClientRuntime
+internal import ConnectAPI
+internal import ConnectVerification
+internal import Model
+internal import Records
+
+/// One pass over captured tables and their topics, which fills a new comparison of the session (decision 0211).
+///
+/// The topics lag behind the tables, so a row may match any record in a *window* of offsets. The window starts at the
+/// topic's end offsets before the table scan, and ends when the connector has delivered every change that the scan may
+/// have seen. Each row passes through the connector's transforms and converters before it is compared with a record.
+final class SourceScan {
+    private static let rowsPerProgressReport: Int64 = 32
+    /// How often a background scan checks whether DDL is waiting for the scan's lock.
+    private static let lockProbeInterval = Duration.seconds(1)
+
+    /// Maps each compared topic to the number of its group in `TableComparison`.
+    private(set) var groups: [String: Int] = [:]
+    /// The groups with a row that the comparison lacks, so that a key may wrongly seem to be only in the topic.
+    private(set) var groupsWithSkippedRows: Set<Int> = []
+
+    private let session: VerificationSession
+    private let reader: any CapturedTableReader
+    /// For a repair, the keys to compare. The comparison then keeps the encoded records as payloads.
+    private let repairedKeys: KeyFilter?
+    private var windowStarts: [TopicPartition: Offset] = [:]
+    private var positions: [TopicPartition: Offset] = [:]
+
+    init(
+        _ session: VerificationSession, reader: any CapturedTableReader,
+        repairing keys: KeyFilter? = nil
+    ) {
+        (self.session, self.reader, repairedKeys) = (session, reader, keys)
+        session.beginComparison()
+    }
+
+    /// Opens the window and reads the tables. A table that cannot be read does not affect the tables of other topics.
+    func readTables(_ tables: [RoutedTable]) throws {
+        let topics = Set(tables.map(\.topic)).sorted()
+        windowStarts = try session.scanner.offsetRanges(of: topics).mapValues(\.upperBound)
+        try session.waitUntilStreamIsVisible()
+        for table in tables {
+            let group = try session.comparison.addToGroup(table: table.name, topic: table.topic)
+            do {
+                _ = try table.sample.get()
+                try readRows(of: table, into: group)
+            } catch {
+                try session.services.interruption.check()
+                session.comparison.abandon(
+                    group, because: "\(error)".masking(session.services.secrets))
+            }
+        }
+    }
+
+    private func readRows(of table: RoutedTable, into group: Int) throws {
+        guard table.hasKey else {
+            groupsWithSkippedRows.insert(group)
+            return session.comparison.countAsSkipped(
+                0, in: group,
+                because:
+                    "The events of \(table.name) have no key. Add a primary key, or set message.key.columns."
+            )
+        }
+        var (count, metadataFields) = (Int64(0), Set<String>?.none)
+        var nextProbe = session.services.uptime + Self.lockProbeInterval
+        try reader.readRows(of: table.name) { event in
+            if count.isMultiple(of: Self.rowsPerProgressReport) {
+                try session.reportProgress(
+                    "reading \(table.name)", completed: count,
+                    total: table.description.estimatedRows)
+                try giveWayToDDL(on: table.name, nextProbe: &nextProbe)
+            }
+            count += 1
+            try session.countRead()
+            let (row, record, excluded): (DigestedRow, ProducerRecord, Set<String>)
+            do throws(ConnectError) {
+                guard let expected = try expectedRow(for: event, in: table.topic) else { return }
+                (row, record) = expected
+                excluded =
+                    if let metadataFields {
+                        metadataFields
+                    } else {
+                        try findMetadataFields(in: row, of: event, topic: table.topic)
+                    }
+                metadataFields = excluded
+            } catch {
+                groupsWithSkippedRows.insert(group)
+                return try session.countAsSkipped("A row of \(table.name)", in: group, after: error)
+            }
+            guard repairedKeys?.mayContain(row.key) != false else { return }
+            try session.comparison.add(
+                DigestedRow(
+                    key: row.key, columns: row.columns.filter { !excluded.contains($0.name) }),
+                to: group, payload: repairedKeys == nil ? [] : record.payload)
+        }
+        groups[table.topic] = group
+        // The rows were converted like the events, so the comparison cannot find a value that the conversion loses.
+        if let cause = reader.missingValuesCause(in: table.name) {
+            session.comparison.countAsSkipped(0, in: group, because: cause)
+        }
+    }
+
+    /// Ends a background scan whose lock delays DDL, because all other queries of the table wait behind that DDL.
+    private func giveWayToDDL(on table: String, nextProbe: inout Duration) throws {
+        guard session.options.backgroundRate != nil, session.services.uptime >= nextProbe else {
+            return
+        }
+        guard try !reader.isBlocked(table) else {
+            throw ConnectError(
+                .retriable,
+                "The check of \(table) was interrupted, because DDL was waiting for the table.")
+        }
+        nextProbe = session.services.uptime + Self.lockProbeInterval
+    }
+
+    /// Returns the record of an event and the row that a consumer would decode from it, or nil if a transform drops the
+    /// event.
+    private func expectedRow(for event: ConnectRecord, in topic: String) throws(ConnectError)
+        -> (row: DigestedRow, record: ProducerRecord)?
+    {
+        let (encoded, decoded): (ProducerRecord, ConnectRecord)
+        do throws(RecordFailure) {
+            guard let record = try session.pipeline.transform(event) else { return nil }
+            encoded = try session.pipeline.encode(record)
+            decoded = try session.decode(encoded)
+        } catch {
+            throw error.error
+        }
+        guard decoded.topic == topic else {
+            throw ConnectError(
+                .failed,
+                "The transforms select the topic by the contents of a row, "
+                    + "so no topic is a copy of the table of \(event.topic).",
+                remedy: "Select other tables with --table.")
+        }
+        guard
+            case .write(let row) = ChangeEventContents.rowEffect(
+                of: decoded, isPlaceholder: reader.isPlaceholder)
+        else {
+            throw ConnectError(.data, "The record for this row has a null key or a null value.")
+        }
+        return (row, encoded)
+    }
+
+    /// Returns the fields of `row` that depend on the metadata of `event`, such as a timestamp that a transform adds.
+    private func findMetadataFields(in row: DigestedRow, of event: ConnectRecord, topic: String)
+        throws(ConnectError) -> Set<String>
+    {
+        let other =
+            try expectedRow(for: ChangeEventContents.changingMetadata(of: event), in: topic)?.row
+            ?? row
+        let changed = row.columns.filter { column in !other.columns.contains { $0 == column } }
+        guard changed.count < row.columns.count else {
+            throw ConnectError(
+                .failed, "The records of \(topic) have no field that depends only on the row.",
+                remedy:
+                    "Use a value converter that keeps the fields of a record, such as JsonConverter."
+            )
+        }
+        return Set(changed.map(\.name))
+    }
+
+    /// Adds the topics' unread records to the comparison. Returns the current offset range of each partition.
+    @discardableResult
+    func readNewRecords() throws -> TopicScanner.OffsetRanges {
+        let ranges = try session.scanner.offsetRanges(of: groups.keys.sorted())
+        try session.readTopics(ranges.starting(at: positions)) { records in
+            for record in records {
+                try session.countRead()
+                try addTopicRecord(record)
+            }
+        }
+        positions = ranges.mapValues(\.upperBound)
+        return ranges
+    }
+
+    private func addTopicRecord(_ record: ConsumerRecord) throws {
+        guard let group = groups[record.partition.topic.text] else { return }
+        var subject: String {
+            "The record at offset \(record.offset.rawValue) of \(record.partition)"
+        }
+        let decoded: ConnectRecord
+        do { decoded = try session.decode(record) } catch {
+            return try session.countAsSkipped(subject, in: group, after: error.error)
+        }
+        guard
+            let effect = ChangeEventContents.rowEffect(
+                of: decoded, isPlaceholder: reader.isPlaceholder)
+        else {
+            return try session.countAsSkipped(
+                subject, in: group, after: ConnectError(.data, "The record has no key."))
+        }
+        if let key = effect.key, repairedKeys?.mayContain(key) == false { return }
+        let origin = session.scanner.origin(
+            of: record.partition, offset: record.offset.rawValue,
+            timestamp: record.timestamp.rawValue,
+            isInWindow: record.offset >= windowStarts[record.partition] ?? .zero)
+        let copy = ProducerRecord(
+            topic: record.partition.topic, partition: record.partition.partition, key: record.key,
+            value: record.value, headers: record.headers)
+        try session.comparison.add(
+            effect, from: origin, to: group, payload: repairedKeys == nil ? [] : copy.payload)
+    }
+}

@@ -1,0 +1,118 @@
+import Testing
+import TextFormats
+
+@testable import ConnectVerification
+
+struct TableCheckLedgerTests {
+    private static let differs = TableCheckLedger.Outcome.differs(rows: 2, mayHaveExpired: false)
+
+    private func verifiedLedger(_ tables: [String] = ["a", "b"]) -> TableCheckLedger {
+        var ledger = TableCheckLedger()
+        _ = ledger.update(
+            to: Dictionary(uniqueKeysWithValues: tables.map { ($0, "1") }), exemptions: [:])
+        for table in tables { ledger.record(.equal, of: table, ticket: ledger.ticket, now: 1_000) }
+        return ledger
+    }
+
+    /// Returns the states of the tables, such as `a DIFFERS!`. An exclamation mark stands for a warning.
+    private func summary(_ ledger: TableCheckLedger, runsChecks: Bool = true) -> String {
+        ledger.statuses(runsChecks: runsChecks).map {
+            "\($0.table) \($0.state.rawValue)\($0.warning == nil ? "" : "!")"
+        }.joined(separator: ", ")
+    }
+
+    private func restored(_ ledger: TableCheckLedger, settings: String = "s") throws
+        -> TableCheckLedger
+    {
+        TableCheckLedger(
+            stored: try JSONValue(parsing: ledger.stored(settingsDigest: "s")),
+            settingsDigest: settings)
+    }
+
+    @Test func `a comparison does not satisfy a request that was made after the comparison began`() {
+        var ledger = verifiedLedger()
+        let ticket = ledger.ticket
+        ledger.requestCheck(of: "a", because: "DDL")
+        ledger.record(.equal, of: "a", ticket: ticket, now: 2_000)
+        let before = summary(ledger)
+        ledger.record(.equal, of: "a", ticket: ledger.ticket, now: 3_000)
+        #expect([before, summary(ledger)] == ["a CHECKING, b VERIFIED", "a VERIFIED, b VERIFIED"])
+    }
+
+    @Test
+    func `the status warns of a difference, and of an unverified table after a suspicious event`() {
+        let expired = TableCheckLedger.Outcome.differs(rows: 1, mayHaveExpired: true)
+        let cases: [(event: String?, TableCheckLedger.Outcome, String)] = [
+            (nil, Self.differs, "a DIFFERS!"), (nil, expired, "a DIFFERS"),
+            ("DDL", expired, "a DIFFERS!"),
+            (nil, .unverifiable("No key."), "a UNVERIFIED"),
+            ("DDL", .unverifiable("No key."), "a UNVERIFIED!"),
+            ("DDL", .failed("Locked."), "a CHECKING"),
+        ]
+        for (event, outcome, expected) in cases {
+            var ledger = verifiedLedger(["a"])
+            ledger.requestCheck(of: "a", because: event)
+            ledger.record(outcome, of: "a", ticket: ledger.ticket, now: 2_000)
+            #expect(summary(ledger) == expected)
+        }
+    }
+
+    @Test func `a table counts as unverified if its checks keep failing or are turned off`() {
+        var ledger = verifiedLedger(["a"])
+        ledger.requestCheck(of: "a", because: "DDL")
+        let withoutChecks = summary(ledger, runsChecks: false)
+        for _ in 0..<4 { ledger.record(.failed("Locked."), of: "a", ticket: ledger.ticket, now: 0) }
+        #expect([withoutChecks, summary(ledger)] == ["a UNVERIFIED!", "a UNVERIFIED!"])
+        let due = [7_999, 8_000].map { ledger.dueTables(now: $0, interval: 0) }
+        #expect(due == [[], ["a"]])
+    }
+
+    @Test func `recurring events and the schedule cause a check only after a pause`() {
+        var ledger = verifiedLedger()
+        ledger.record(.equal, of: "a", ticket: ledger.ticket, now: 2_000, readingTime: 500)
+        ledger.requestCheck(of: "a", because: "A cascade", isRecurring: true)
+        let due = [5_999, 6_000, 7_000].map { ledger.dueTables(now: $0, interval: 5_000) }
+        #expect(due == [[], ["b"], ["b", "a"]])
+    }
+
+    @Test func `a restarted task checks every table that is not known to be verified`() throws {
+        var ledger = verifiedLedger(["altered", "differing", "dropped", "pending", "same"])
+        ledger.record(Self.differs, of: "differing", ticket: ledger.ticket, now: 2_000)
+        ledger.requestCheck(of: "pending", because: "DDL")
+        var later = try restored(ledger)
+        let catalog = ["added": "1", "altered": "2", "differing": "1", "pending": "1", "same": "1"]
+        let removed = later.update(to: catalog, exemptions: [:])
+        #expect(removed == ["dropped"])
+        let expected = [
+            "added CHECKING, altered CHECKING, differing CHECKING!, pending CHECKING, same VERIFIED",
+            "a CHECKING, b CHECKING",
+        ]
+        #expect(
+            try [summary(later), summary(restored(verifiedLedger(), settings: "other"))] == expected
+        )
+    }
+
+    @Test func `the tables that do not fit in the offset are checked again after a restart`() throws
+    {
+        let names = (0..<1_000).map { "table\($0)" }
+        let ledger = verifiedLedger(names)
+        var later = try restored(ledger)
+        let storedCount = later.entries.count
+        _ = later.update(
+            to: Dictionary(uniqueKeysWithValues: names.map { ($0, "1") }), exemptions: [:])
+        let due = later.dueTables(now: 0, interval: 0)
+        #expect(ledger.stored(settingsDigest: "s").utf8.count < 17_000 && storedCount > 300)
+        #expect(due.count + storedCount == 1_000)
+    }
+
+    @Test func `a table whose topic is incomplete on purpose is checked only after an event`()
+        throws
+    {
+        var ledger = TableCheckLedger()
+        _ = ledger.update(to: ["a": "1"], exemptions: ["a": "No snapshot."])
+        ledger = try restored(ledger)
+        let before = summary(ledger)
+        _ = ledger.update(to: ["a": "2"], exemptions: ["a": "No snapshot."])
+        #expect([before, summary(ledger)] == ["a UNVERIFIED", "a CHECKING"])
+    }
+}
