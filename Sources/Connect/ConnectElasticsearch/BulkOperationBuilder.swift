@@ -16,10 +16,21 @@ struct BulkOperation: Hashable {
     let action: Action
     let target: String
     /// The document ID, or nil if the server generates the ID.
-    let id: String?
+    var id: String?
     let hasKeyAsID: Bool
     let version: Version?
     let document: JSONValue?
+
+    /// True if the ID consists of the record's topic, partition and offset. Another record can have the same ID if the
+    /// topic was recreated or the cluster was restored, so such an operation only creates a document (decision 0376).
+    var hasPositionAsID: Bool { id != nil && !hasKeyAsID }
+
+    /// Returns the operation for a record whose position is already the ID of a different document.
+    func withUniqueID(for record: SinkRecord) -> BulkOperation {
+        var result = self
+        result.id = id.map { "\($0)+\(String(record.fingerprint, radix: 16))" }
+        return result
+    }
 
     /// The operation in the newline-delimited format of the Bulk API.
     var ndjsonLines: String {
@@ -111,7 +122,8 @@ struct BulkOperationBuilder {
     func operation(for sinkRecord: SinkRecord) throws(RecordRejection) -> BulkOperation? {
         let record = sinkRecord.record
         let hasKeyAsID = usesKeys && !topicsIgnoringKey.contains(record.topic)
-        var action: BulkOperation.Action = writesDataStreams ? .create : isUpsert ? .update : .index
+        let onlyCreates = writesDataStreams || (!hasKeyAsID && !generatesIDs)
+        var action: BulkOperation.Action = onlyCreates ? .create : isUpsert ? .update : .index
         if record.value.value.isNull {
             guard nullBehavior != .ignore else { return nil }
             guard nullBehavior == .delete else {

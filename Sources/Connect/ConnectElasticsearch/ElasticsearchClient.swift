@@ -17,7 +17,7 @@ struct ElasticsearchClient {
 
     /// The path of the Bulk API, with a filter that omits the parts of the response that the task does not read.
     private static let bulkPath =
-        "_bulk?filter_path=error,items.*.status,items.*.error.type,items.*.error.reason"
+        "_bulk?filter_path=error,items.*.status,items.*._index,items.*.error.type,items.*.error.reason"
 
     private let http: InterruptibleHTTPClient
     private let template: HTTPClientRequest
@@ -63,11 +63,69 @@ struct ElasticsearchClient {
         return request
     }
 
-    /// Sends a bulk request, and returns one result for each operation.
+    /// Writes the operations of records, and returns one result for each operation. If the position of a record is
+    /// already the ID of a different document, the method writes the record under another ID.
     ///
     /// - Parameter body: The concatenated `ndjsonLines` of the operations.
-    mutating func write(_ operations: [BulkOperation], body: String) throws(ConnectError)
-        -> [BulkItemResult]
+    mutating func write(_ operations: [BulkOperation], of records: [SinkRecord], body: String)
+        throws(ConnectError) -> [BulkItemResult]
+    {
+        let items = try sendBulk(operations, body: body)
+        var results = zip(items, operations).map { BulkItemResult($0, of: $1) }
+        let existing = operations.indices.filter {
+            if case .conflict = results[$0] { operations[$0].hasPositionAsID } else { false }
+        }
+        // The response names the index that has the document, which differs from an alias or a data stream.
+        let documents = try fetchDocuments(
+            existing.map {
+                (
+                    items[$0]["create"]?["_index"]?.string ?? operations[$0].target,
+                    operations[$0].id ?? ""
+                )
+            })
+        let displaced = zip(existing, documents).filter {
+            $1?.text() != operations[$0].document?.text()
+        }.map(\.0)
+        let renamed = displaced.map { operations[$0].withUniqueID(for: records[$0]) }
+        let repeated = try sendBulk(renamed, body: renamed.map(\.ndjsonLines).joined())
+        for (position, index) in displaced.enumerated() {
+            results[index] = BulkItemResult(repeated[position], of: renamed[position])
+        }
+        return results
+    }
+
+    /// Returns the source of each document, or nil for a document whose source the server does not provide.
+    private mutating func fetchDocuments(_ wanted: [(index: String, id: String)])
+        throws(ConnectError)
+        -> [JSONValue?]
+    {
+        guard !wanted.isEmpty else { return [] }
+        let list = wanted.map {
+            JSONValue(fields: ["_index": .string($0.index), "_id": .string($0.id)])
+        }
+        let action = "read the documents that have the IDs of repeated records"
+        switch try sendJSON("POST", JSONValue(fields: ["docs": .array(list)]), path: "_mget") {
+        case .failure(let error): throw error.connectError(action: action)
+        case .success(let response):
+            let documents = response["docs"]?.array ?? []
+            guard documents.count == wanted.count, documents.allSatisfy({ $0["error"] == nil })
+            else {
+                let type =
+                    documents.compactMap { $0["error"]?["type"]?.string }.first
+                    ?? "an incomplete response"
+                throw ConnectError(
+                    .retriable,
+                    "The task could not \(action), because the server returned \(type.prefix(100)).",
+                    remedy:
+                        "Check that the user may read the index, and check the cluster's health.")
+            }
+            return documents.map { $0["_source"] }
+        }
+    }
+
+    /// Sends a bulk request, and returns the response's item for each operation.
+    private mutating func sendBulk(_ operations: [BulkOperation], body: String) throws(ConnectError)
+        -> [JSONValue]
     {
         guard !operations.isEmpty else { return [] }
         var request = template
@@ -90,7 +148,7 @@ struct ElasticsearchClient {
                 .failed, "The response to a bulk request does not have a result for each record.",
                 remedy: "Check that connection.url refers to Elasticsearch or OpenSearch.")
         }
-        return zip(items, operations).map { BulkItemResult($0, of: $1) }
+        return items
     }
 
     mutating func fetchMappingState(of target: String) throws(ConnectError) -> IndexMappingState {
@@ -112,7 +170,9 @@ struct ElasticsearchClient {
     mutating func createIndexOrDataStream(_ target: String, isDataStream: Bool) throws(ConnectError)
     {
         let path = (isDataStream ? "_data_stream/" : "") + PercentEncoding.encode(target)
-        guard case .failure(let error) = try sendPut(isDataStream ? nil : .object([]), path: path),
+        guard
+            case .failure(let error) = try sendJSON(
+                "PUT", isDataStream ? nil : .object([]), path: path),
             error.type != "resource_already_exists_exception"
         else { return }
         var failure = error.connectError(action: "create \(target)")
@@ -124,8 +184,8 @@ struct ElasticsearchClient {
 
     mutating func setMapping(_ mapping: JSONValue, of target: String) throws(ConnectError) {
         guard
-            case .failure(let error) = try sendPut(
-                mapping, path: "\(PercentEncoding.encode(target))/_mapping")
+            case .failure(let error) = try sendJSON(
+                "PUT", mapping, path: "\(PercentEncoding.encode(target))/_mapping")
         else {
             return
         }
@@ -136,11 +196,13 @@ struct ElasticsearchClient {
         throw failure
     }
 
-    private mutating func sendPut(_ body: JSONValue?, path: String) throws(ConnectError) -> Result<
-        JSONValue, ElasticsearchError
-    > {
+    private mutating func sendJSON(_ method: String, _ body: JSONValue?, path: String)
+        throws(ConnectError) -> Result<
+            JSONValue, ElasticsearchError
+        >
+    {
         var request = template
-        (request.method, request.body) = ("PUT", SharedBytes(utf8: body?.text() ?? ""))
+        (request.method, request.body) = (method, SharedBytes(utf8: body?.text() ?? ""))
         request.headers.append(HTTPHeaderField("Content-Type", "application/json"))
         return try send(request, path: path)
     }

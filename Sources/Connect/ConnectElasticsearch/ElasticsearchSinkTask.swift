@@ -10,6 +10,8 @@ final class ElasticsearchSinkTask: SinkTask {
         /// The result of converting each record: a bulk operation, nil for an ignored tombstone, or a rejection.
         var conversions: [Result<BulkOperation?, RecordRejection>] = []
         var operations: [BulkOperation] = []
+        /// The record of each operation.
+        var records: [SinkRecord] = []
         var body = ""
     }
 
@@ -57,7 +59,8 @@ final class ElasticsearchSinkTask: SinkTask {
                     throw PutRetrier.deadlineReached
                 }
                 let batch = try makeBatch(from: pending[doneCount...])
-                var results = try client.write(batch.operations, body: batch.body)[...]
+                var results = try client.write(
+                    batch.operations, of: batch.records, body: batch.body)[...]
                 for conversion in batch.conversions {
                     switch conversion {
                     case .failure(let rejection):
@@ -114,6 +117,7 @@ final class ElasticsearchSinkTask: SinkTask {
             guard case .success(let operation?) = conversion else { continue }
             try prepareIndexOrDataStream(of: operation, for: record.record)
             batch.operations.append(operation)
+            batch.records.append(record)
             batch.body += operation.ndjsonLines
             if batch.body.utf8.count >= bulkBytes { break }
         }
@@ -168,7 +172,7 @@ final class ElasticsearchSinkTask: SinkTask {
                     + "a document with the record's key exists. To keep all records of a key, set key.ignore=true."
             )
         // The remaining conflicts are expected. Either the record's version header is not newer than the stored
-        // document, or the data stream already contains this record.
+        // document, or the target already contains this record.
         case (.written, _), (.conflict, _): break
         }
         conflicts.recordWrite(operation, at: record.offset, in: record.origin)

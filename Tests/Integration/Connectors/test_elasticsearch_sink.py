@@ -6,6 +6,7 @@ import ssl
 import threading
 
 from confluent_kafka import Producer
+from confluent_kafka.admin import AdminClient
 
 from support.connect.databases import eventually
 from support.connect.search_server import OpenSearch, needs_opensearch
@@ -102,6 +103,22 @@ class ElasticsearchSink(SinkTestCase):
                 self.sink(name)
                 self.assertIn(f"discarded the record at offset 0 of {name}-0", self.failure(name))
                 self.assertEqual(self.worker.offset(name).get("kafka_offset", 0), 0)
+
+    def test_the_elasticsearch_sink_keeps_the_documents_of_a_deleted_topic_whose_offsets_are_used_again(self):
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        self.server.request("PUT", "/_index_template/old", {"index_patterns": ["logs-old-*"], "data_stream": {}})
+        stream = {"data_stream_type": "logs", "data_stream_dataset": "old"}
+        for name, index, settings in ("reused", "reused", {}), ("streamed", "logs-old-streamed", stream):
+            self.produce(name, [{"n": 0}, {"n": 1}], timestamps=[1000] * 2)
+            self.sink(name, key_ignore="true", **settings)
+            self.wait_for_commit(name, 2)
+            admin.delete_topics([name])[name].result(60)
+            self.produce(name, [{"n": 0}, {"n": 11}, {"n": 12}], timestamps=[1000] * 3)
+            self.wait_for_commit(name, 3)
+            # A repetition of the records adds no document.
+            self.set_offsets(name)
+            self.wait_for_commit(name, 3)
+            self.assertEqual(sorted(each["n"] for each in self.server.documents(index).values()), [0, 1, 11, 12])
 
     def test_a_malformed_document_fails_the_elasticsearch_sink_unless_it_is_configured_to_skip_the_document(self):
         self.produce_keyed("malformed", [("a", {"n": 1}), ("b", {"n": "private"}), (None, {"n": 3}), ("d", {"n": 4})])

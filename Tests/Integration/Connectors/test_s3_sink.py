@@ -11,6 +11,7 @@ import zlib
 import fastavro
 import pyarrow.parquet
 from confluent_kafka import Producer
+from confluent_kafka.admin import AdminClient
 
 from support.connect.databases import eventually
 from support.connect.sink_test_case import DEAD_LETTERS, PARQUET, S3TestCase
@@ -113,6 +114,43 @@ class S3Sink(S3TestCase):
             file = fastavro.reader(io.BytesIO(body))
             self.assertEqual((file.codec, file.writer_schema["connect.name"]), (codec, "Row"))
             self.assertEqual(list(file), rows((1, 2, 3)))
+
+    def test_alternating_schemas_give_one_parquet_file_for_each_schema_unless_a_compatibility_mode_converts_them(self):
+        def record(number):
+            fields = [{"field": "id", "type": "int64"}, {"field": "kind", "type": "string", "optional": True}]
+            schema = {"type": "struct", "name": "Row", "version": 2 - number % 2, "fields": fields[: 2 - number % 2]}
+            return {"schema": schema, "payload": {"id": number}}
+
+        self.produce("mixed", list(map(record, range(20))))
+        for mode, expected in ("NONE", [list(range(0, 20, 2)), list(range(1, 20, 2))]), ("BACKWARD", [list(range(20))]):
+            settings = {"topics_dir": f"topics/{mode}", "schema_compatibility": mode, "flush_size": 20}
+            self.sink(mode, topics="mixed", **settings, **PARQUET)
+            self.wait_for_commit(mode, 20)
+            self.assertEqual(list(self.ids(f"{mode}/mixed").values()), expected)
+
+    def test_s3_sink_overwrites_no_object_if_a_topic_uses_its_offsets_again_for_other_records(self):
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+
+        def recreate(numbers):
+            admin.delete_topics(["reused"])["reused"].result(60)
+            self.produce("reused", rows(numbers), timestamps=[1000] * len(numbers))
+
+        def wait_for_objects(*expected):
+            eventually(lambda: sorted(self.ids("reused").values()) == sorted(expected), lambda: self.ids("reused"))
+
+        self.produce("reused", rows(range(6)), timestamps=[1000] * 6)
+        self.sink("reused")
+        self.wait_for_commit("reused", 6)
+        # As after a restore from a backup, the first records are the same, and the history diverges within an object.
+        self.worker.delete("reused")
+        recreate([0, 1, 2, 3, 14, 15])
+        self.sink("reused")
+        objects = [[0, 1, 2], [3, 4, 5], [0, 1, 2], [3, 14, 15]]
+        wait_for_objects(*objects)
+        self.wait_for_commit("reused", 6)
+        recreate([20, 21, 22])
+        wait_for_objects(*objects, [20, 21, 22])
+        self.assertEqual(self.ids("reused")["partition=0/reused+0+0000000000+3.json"], [20, 21, 22])
 
     def test_a_multipart_avro_upload_completes_even_if_its_last_requests_fail_once(self):
         seen = set()
@@ -447,7 +485,7 @@ class S3Sink(S3TestCase):
 
     def test_s3_sink_fails_if_a_batch_boundary_saved_before_a_restart_is_beyond_the_end_of_the_partition(self):
         def respond(request):
-            is_journal = request.command == "GET" and "_rotations" in request.path
+            is_journal = request.command == "GET" and "_rotations" in request.path and "_latest" not in request.path
             return (200, {}, b"0 1000 999999 0\n") if is_journal else self.forward(request)
 
         self.proxy = self.endpoint(respond)
@@ -457,7 +495,7 @@ class S3Sink(S3TestCase):
 
     def test_s3_sink_warns_if_a_batch_that_it_is_rebuilding_after_a_restart_is_incomplete_after_a_minute(self):
         def respond(request):
-            is_journal = request.command == "GET" and "_rotations" in request.path
+            is_journal = request.command == "GET" and "_rotations" in request.path and "_latest" not in request.path
             return (200, {}, b"0 1000 1 0\n") if is_journal else self.forward(request)
 
         self.proxy = self.endpoint(respond)
@@ -477,7 +515,7 @@ class S3Sink(S3TestCase):
 
     def test_s3_sink_uploads_a_batch_that_it_rebuilds_after_a_restart_even_if_its_last_record_is_skipped(self):
         def respond(request):
-            is_journal = request.command == "GET" and "_rotations" in request.path
+            is_journal = request.command == "GET" and "_rotations" in request.path and "_latest" not in request.path
             return (200, {}, b"0 1000 2 0\n") if is_journal else self.forward(request)
 
         self.proxy = self.endpoint(respond)

@@ -13,6 +13,8 @@ final class TopicScanner {
     private static let stallTimeout = Duration.seconds(60)
 
     let admin: BlockingAdmin
+    /// False if the scanner also returns the records of open and aborted transactions.
+    var readsOnlyCommitted = true
     private let services: PluginServices
     private var partitionNumbers: [TopicPartition: Int] = [:]
 
@@ -33,7 +35,8 @@ final class TopicScanner {
     /// has no partitions.
     func offsetRanges(of topics: [String]) throws(ConnectError) -> OffsetRanges {
         guard !topics.isEmpty else { return [:] }
-        return try admin.perform("read the offsets of the connector's topics") { admin in
+        return try admin.perform("read the offsets of the connector's topics") {
+            [readsOnlyCommitted] admin in
             var partitions: [TopicPartition] = []
             for described in try await admin.describeTopics(topics.map { Identifier($0) }) {
                 if case .failure(.rejected(.unknownTopicOrPartition, _)) = described.result {
@@ -44,7 +47,8 @@ final class TopicScanner {
             }
             let starts = try await admin.listOffsets(partitions.map { ($0, .earliest) })
             let ends = try await admin.listOffsets(
-                partitions.map { ($0, .latest) }, isolation: .readCommitted)
+                partitions.map { ($0, .latest) },
+                isolation: readsOnlyCommitted ? .readCommitted : .readUncommitted)
             var ranges = OffsetRanges()
             for (start, end) in zip(starts, ends) {
                 let upper = try end.result.get().offset
@@ -64,7 +68,8 @@ final class TopicScanner {
         var unread = ranges.filter { !$0.value.isEmpty }
         guard !unread.isEmpty else { return }
         var settings = ConsumerConfiguration()
-        (settings.isolationLevel, settings.offsetReset) = (.readCommitted, .earliest)
+        settings.isolationLevel = readsOnlyCommitted ? .readCommitted : .readUncommitted
+        settings.offsetReset = .earliest
         settings.allowsAutoTopicCreation = false
         let consumer = TaskConsumer(admin.client, settings, runtime: admin.runtime)
         defer { consumer.close(within: .zero) }

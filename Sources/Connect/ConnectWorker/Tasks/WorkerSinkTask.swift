@@ -1,3 +1,4 @@
+internal import Bytes
 internal import ClientRuntime
 internal import ConnectAPI
 internal import ConnectCore
@@ -8,7 +9,7 @@ internal import Telemetry
 
 /// The driver of a sink task, which performs the steps of a `SinkTaskStateMachine` on the task's thread. The driver is
 /// also the task's context.
-final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordReporter {
+final class WorkerSinkTask: RecordLookupContext, WorkerTaskContext, ErrantRecordReporter {
     let services: PluginServices
     private let control: TaskThreadControl
     private let consumer: TaskConsumer
@@ -143,6 +144,29 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
         }
     }
 
+    func hasRecord(at offset: Int64, of partition: SinkPartition, fingerprint: UInt64)
+        throws(ConnectError) -> Bool
+    {
+        let scanner = try TopicScanner(services, role: .consumer)
+        scanner.readsOnlyCommitted = false
+        let (wanted, position) = (TopicPartition(partition), Offset(offset))
+        guard try scanner.offsetRanges(of: [partition.topic])[wanted]?.contains(position) == true
+        else { return false }
+        var isFound = false
+        do {
+            try scanner.read(
+                [wanted: position..<Offset(offset + 1)],
+                onProgress: { _, _ in try control.interruption.check() }
+            ) {
+                if $0.first?.fingerprint == fingerprint { isFound = true }
+            }
+        } catch {
+            throw error as? ConnectError
+                ?? ConnectError(.failed, "The worker could not read \(partition): \(error)")
+        }
+        return isFound
+    }
+
     func seek(to offsets: [SinkPartition: Int64]) {
         stateMachine.requestedSeeks.merge(offsets) { $1 }
     }
@@ -247,10 +271,10 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
                 try pipeline.transform(pipeline.decode(consumed, isCancelled: isStopping))
             }
             guard let record else { continue }
-            converted.append(
-                SinkRecord(
-                    record, origin: SinkPartition(consumed.partition),
-                    offset: consumed.offset.rawValue))
+            var result = SinkRecord(
+                record, origin: SinkPartition(consumed.partition), offset: consumed.offset.rawValue)
+            result.fingerprint = consumed.fingerprint
+            converted.append(result)
         }
         return converted
     }
@@ -267,5 +291,15 @@ final class WorkerSinkTask: SinkTaskContext, WorkerTaskContext, ErrantRecordRepo
         guard !records.isEmpty else { return }
         services.record(.putTime, since: start)
         services.record(.batchSize, records.count)
+    }
+}
+
+extension ConsumerRecord {
+    /// The value of `SinkRecord.fingerprint`. Sinks store this value, so its definition must not change.
+    fileprivate var fingerprint: UInt64 {
+        var checksum: UInt32 = 0
+        if let key { checksum = key.crc32c(0..<key.count, from: checksum) }
+        if let value { checksum = value.crc32c(0..<value.count, from: checksum) }
+        return UInt64(truncatingIfNeeded: timestamp.rawValue) << 32 | UInt64(checksum)
     }
 }

@@ -112,6 +112,11 @@ enum S3Settings {
         "behavior.on.null.values", default: .fail,
         "Whether a tombstone fails the task or is ignored.")
 
+    static let compatibility = ConfigKey<SchemaCompatibility>.choice(
+        "schema.compatibility", default: .never,
+        "Whether records are converted to a newer (BACKWARD, FULL) or an older (FORWARD) schema of an open object."
+    )
+
     static let flushSize = ConfigKey.int(
         "flush.size", in: 1...Int(Int32.max),
         "The number of a partition's records after which its objects are completed."
@@ -164,7 +169,7 @@ enum S3Settings {
 
     /// Settings of Confluent's connector that must keep their defaults, because other values are not implemented.
     private static let fixed: [ConfigKey<String>] = [
-        .defaultOnly("schema.compatibility", "NONE"), .defaultOnly("store.kafka.keys", "false"),
+        .defaultOnly("store.kafka.keys", "false"),
         .defaultOnly("store.kafka.headers", "false"), .defaultOnly("s3.object.tagging", "false"),
         .defaultOnly("s3.sse.customer.key", "").secret(),
         .defaultOnly("storage.class", "io.confluent.connect.s3.storage.S3Storage"),
@@ -183,7 +188,7 @@ enum S3Settings {
             retriesMax, backoff, format, compression, compressionLevel, decimalFormat, replacesNull,
             avroCodec, parquetCodec, enhancedAvro, AvroOptions.writesMetadata, bytesExtension,
             bytesSeparator,
-            nullBehavior, flushSize, rotateInterval, rotateSchedule, topicsDirectory,
+            nullBehavior, compatibility, flushSize, rotateInterval, rotateSchedule, topicsDirectory,
             directoryDelimiter, fileDelimiter,
             offsetWidth, partitioner, partitionFields, partitionDuration, pathFormat, locale,
             timeZone,
@@ -194,7 +199,7 @@ enum S3Settings {
         rules: S3AccessSettings.usageRules + [
             .unsupported(
                 "enable.conditional.writes",
-                reason: "The sink always overwrites an existing object."),
+                reason: "The sink overwrites an object only with the same records."),
             .unsupported(
                 "reporter.", reason: "For failed records, set errors.deadletterqueue.topic.name."),
             .requires(compression.name, if: "the format is JsonFormat or ByteArrayFormat") {

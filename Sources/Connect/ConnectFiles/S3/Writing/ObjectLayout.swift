@@ -98,12 +98,16 @@ struct ObjectLayout {
 
     /// Returns the key of the object that starts with the record `first`. The key contains the record's original topic,
     /// because a transform could give records of different topics the same topic and offset.
-    func objectKey(startingWith first: SinkRecord, in directory: String) -> String {
+    ///
+    /// - Parameter generation: The number of the `PartitionGeneration`, which the key omits if the number is 1.
+    func objectKey(startingWith first: SinkRecord, in directory: String, generation: Int = 1)
+        -> String
+    {
         let (topic, digits) = (first.origin.topic, String(first.offset))
         let offset = String(repeating: "0", count: max(offsetWidth - digits.count, 0)) + digits
         let name =
             [topic, String(first.origin.partition), offset].joined(separator: fileDelimiter)
-            + fileExtension
+            + (generation > 1 ? fileDelimiter + String(generation) : "") + fileExtension
         return root + [topic, directory, name].joined(separator: directoryDelimiter)
     }
 
@@ -112,8 +116,8 @@ struct ObjectLayout {
         let repeated =
             record.origin.topic.utf8.count + directoryDelimiter.utf8.count
             + fileDelimiter.utf8.count
-        // A partition number has at most 10 digits, and an offset at most 19.
-        let numbers = 10 + max(offsetWidth, 19)
+        // A partition number and a generation have at most 10 digits, and an offset at most 19.
+        let numbers = 20 + fileDelimiter.utf8.count + max(offsetWidth, 19)
         let length =
             root.utf8.count + 2 * repeated + directory.utf8.count + numbers
             + fileExtension.utf8.count
@@ -131,6 +135,12 @@ struct ObjectLayout {
     func journalKey(of partition: SinkPartition, connector: String) -> String {
         root
             + ["_rotations", connector, partition.description].joined(separator: directoryDelimiter)
+    }
+
+    /// Returns the key of a partition's generation. A connector that replaces this connector must find the same object.
+    func generationKey(of partition: SinkPartition) -> String {
+        root
+            + ["_rotations", "_latest", partition.description].joined(separator: directoryDelimiter)
     }
 
     /// Returns the writer of a new Avro or Parquet file, or nil for another format. All records of the file must have

@@ -2,19 +2,26 @@ internal import ConnectAPI
 
 /// A sink record together with its encoded value, its partitioning time and its S3 directory.
 struct EncodedRecord {
-    let source: SinkRecord
-    let value: EncodedValue
+    var source: SinkRecord
+    var value: EncodedValue
     var time: Int64
     var directory: String
 }
 
 /// The S3 writer for one Kafka partition. It collects consecutive records into a batch, which has one object per
-/// directory, and completes all objects of a batch together.
+/// directory and schema, and completes all objects of a batch together.
 ///
 /// ```
 /// no batch ─append→ open ─a rotation rule applies→ closing ─all objects are complete→ no batch
 /// ```
 final class PartitionWriter {
+    /// The identity of an object within its batch. Directories are compared as bytes, because Swift treats strings that
+    /// differ only in Unicode normalization as equal, and S3 does not.
+    private struct ObjectID: Hashable {
+        let directory: [UInt8]
+        let schema: Schema?
+    }
+
     private final class OpenBatch {
         let first: EncodedRecord
         let startTime: Int64
@@ -22,16 +29,34 @@ final class PartitionWriter {
         /// The batch's last offset according to the journal. If the offset is set, the rotation rules are ignored.
         let journaledEnd: Int64?
         var lastOffset: Int64
+        var lastFingerprint: UInt64 = 0
         var (recordCount, byteCount) = (0, 0)
+        /// The schemas of the batch's objects, in the order of their first records.
+        var schemas: [Schema?] = []
+        /// The number of records that do not count towards `flush.size` (decision 0377).
+        var uncountedRecords = 0
         var isClosing = false
-        /// The incomplete objects in creation order, and their indexes by directory. Directories are compared as bytes,
-        /// because Swift treats strings that differ only in Unicode normalization as equal, and S3 does not.
+        /// The incomplete objects in creation order, and their indexes.
         var objects: [ObjectUpload] = []
-        var positions: [[UInt8]: Int] = [:]
+        var positions: [ObjectID: Int] = [:]
 
         init(first: EncodedRecord, startTime: Int64, deadline: Int64, journaledEnd: Int64?) {
             (self.first, self.deadline, self.journaledEnd) = (first, deadline, journaledEnd)
             (self.startTime, lastOffset) = (startTime, first.source.offset)
+        }
+
+        /// Counts a record that is stored with `schema`. A new schema restarts the count, so that the objects after an
+        /// ordinary schema change are full. If an earlier schema returns, the batch counts all its records again.
+        func count(_ record: SinkRecord, storedWith schema: Schema?) {
+            let isLatest = schemas.last == .some(record.record.value.schema)
+            if !isLatest, schemas.contains(schema) {
+                uncountedRecords = 0
+            } else if !isLatest {
+                schemas.append(schema)
+                uncountedRecords = recordCount
+            }
+            recordCount += 1
+            (lastOffset, lastFingerprint) = (record.offset, record.fingerprint)
         }
     }
 
@@ -44,6 +69,9 @@ final class PartitionWriter {
     private let layout: ObjectLayout
     private let policy: RotationPolicy
     private var journal: RotationJournal?
+    private var generation: PartitionGeneration
+    /// True once `generation` is known to apply to the records from `boundary` on.
+    private var isGenerationChecked = false
     private var batch: OpenBatch?
     /// The first offset of the open batch or, if no batch is open, the offset that follows the last batch.
     private var boundary: Int64 = 0
@@ -58,6 +86,8 @@ final class PartitionWriter {
         (self.partition, self.layout, self.policy, self.client, self.context) = (
             partition, layout, policy, client, context
         )
+        generation = try PartitionGeneration(
+            key: layout.generationKey(of: partition), client: client)
         guard policy.dependsOnClock else { return }
         journal = try RotationJournal(
             key: layout.journalKey(of: partition, connector: context.connectorName), client: client)
@@ -98,27 +128,49 @@ final class PartitionWriter {
         }
         let batch = try openBatch(for: record, partitioner: &partitioner, now: now)
         let directory = policy.hasOneDirectory ? batch.first.directory : record.directory
-        let directoryBytes = Array(directory.utf8)
-        if batch.positions[directoryBytes] == nil {
-            let key = layout.objectKey(startingWith: record.source, in: directory)
-            let container = try layout.makeContainer(startingWith: record.source.record)
+        let stored = try projected(record, toSchemaOf: batch) ?? record
+        let id = ObjectID(
+            directory: Array(directory.utf8), schema: stored.source.record.value.schema)
+        if batch.positions[id] == nil {
+            let key = layout.objectKey(
+                startingWith: record.source, in: directory, generation: generation.number)
+            let container = try layout.makeContainer(startingWith: stored.source.record)
             batch.objects.append(
                 try ObjectUpload(
                     key: key, gzipLevel: layout.gzipLevel, container: container, client: client))
-            batch.positions[directoryBytes] = batch.objects.count - 1
+            batch.positions[id] = batch.objects.count - 1
             memorySize += batch.objects[batch.objects.count - 1].memorySize
         }
-        let object = batch.objects[batch.positions[directoryBytes, default: 0]]
+        let object = batch.objects[batch.positions[id, default: 0]]
         let sizeBefore = object.memorySize
         try object.uploadPart(ifAtLeast: policy.partSize)
-        try object.append(record.value, separator: layout.separator)
+        try object.append(stored.value, separator: layout.separator)
         memorySize += object.memorySize - sizeBefore
-        batch.lastOffset = record.source.offset
-        batch.recordCount += 1
-        batch.byteCount += record.value.byteCount
+        batch.count(record.source, storedWith: id.schema)
+        batch.byteCount += stored.value.byteCount
         batch.isClosing =
             batch.journaledEnd.map { batch.lastOffset >= $0 }
-            ?? (batch.recordCount >= policy.flushSize || batch.byteCount >= RotationPolicy.bytesMax)
+            ?? (batch.recordCount - batch.uncountedRecords >= policy.flushSize
+                || batch.byteCount >= RotationPolicy.bytesMax)
+    }
+
+    /// Returns a record converted to the batch's latest schema, or nil if the record keeps its own schema.
+    private func projected(_ record: EncodedRecord, toSchemaOf batch: OpenBatch)
+        throws(ConnectError)
+        -> EncodedRecord?
+    {
+        let original = record.source.record.value
+        guard let target = batch.schemas.last, target != original.schema,
+            let value = policy.compatibility.project(original, to: target)
+        else { return nil }
+        var result = record
+        result.source.record.value = value
+        do { result.value = try layout.encode(result.source.record) } catch {
+            // The format may reject the converted value, although the format has accepted the original value.
+            guard error.kind == .data else { throw error }
+            return nil
+        }
+        return result
     }
 
     func rotateIfDue(now: Int64) throws(ConnectError) {
@@ -135,6 +187,7 @@ final class PartitionWriter {
             RotationJournal.Entry(
                 firstOffset: first.offset, firstTimestamp: first.record.timestamp ?? -1,
                 lastOffset: batch.journaledEnd ?? batch.lastOffset, time: batch.first.time))
+        try generation.store(offset: batch.lastOffset, fingerprint: batch.lastFingerprint)
         while let object = batch.objects.last {
             try object.complete()
             batch.objects.removeLast()
@@ -169,6 +222,18 @@ final class PartitionWriter {
         throws(ConnectError) -> OpenBatch
     {
         if let batch { return batch }
+        if !isGenerationChecked || record.source.offset < boundary {
+            if try generation.resume(at: record.source, context) {
+                journal?.removeAll()
+                context.log.warn(
+                    "offsetsReused",
+                    [
+                        "partition": partition, "offset": record.source.offset,
+                        "generation": generation.number,
+                    ])
+            }
+            isGenerationChecked = true
+        }
         let entry = try journal?.entry(startingWith: record.source, context)
         var first = record
         if let entry, policy.usesWallClock {
@@ -185,13 +250,15 @@ final class PartitionWriter {
     private func shouldRotate(_ batch: OpenBatch, before next: EncodedRecord, now: Int64) -> Bool {
         // End the batch if the offset goes backwards, which happens after the topic was truncated or recreated.
         if batch.recordCount > 0, next.source.offset <= batch.lastOffset { return true }
-        // A schema change always ends the batch, because an Avro or Parquet file can have only one schema.
-        if next.source.record.value.schema != batch.first.source.record.value.schema { return true }
         if let end = batch.journaledEnd { return next.source.offset > end }
         if let interval = policy.interval, next.time &- batch.first.time >= interval { return true }
-        return now >= batch.deadline
+        let id = ObjectID(
+            directory: Array(next.directory.utf8), schema: next.source.record.value.schema)
+        let isNewSchema =
+            batch.schemas.count >= RotationPolicy.schemasMax && !batch.schemas.contains(id.schema)
+        return now >= batch.deadline || isNewSchema
             || (policy.hasOneDirectory && next.directory != batch.first.directory)
             || (batch.objects.count >= RotationPolicy.objectsMax
-                && batch.positions[Array(next.directory.utf8)] == nil)
+                && batch.positions[id] == nil)
     }
 }

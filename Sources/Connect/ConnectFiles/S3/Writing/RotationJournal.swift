@@ -77,6 +77,9 @@ struct RotationJournal {
             remedy: Self.remedy)
     }
 
+    /// Forgets the batches of an earlier generation of the partition. The next `store` removes them from S3.
+    mutating func removeAll() { (entries, knownEndOffset) = ([], 0) }
+
     /// Writes a batch to the journal unless it is already there, and removes the entries that overlap or follow it.
     mutating func store(_ entry: Entry) throws(ConnectError) {
         guard !entries.contains(entry) else { return }

@@ -5,11 +5,13 @@ internal import TimeFormats
 /// The settings that determine when a batch ends. Times are in milliseconds.
 struct RotationPolicy {
     static let objectsMax = 1_000
+    static let schemasMax = 100
     /// The limit on the uncompressed bytes of a batch. The limit keeps an upload below S3's limit of 10,000 parts.
     static let bytesMax = 40 << 30
 
     let flushSize: Int
     let partSize: Int
+    let compatibility: SchemaCompatibility
     let interval: Int64?
     /// Whether a batch ends when the directory changes.
     let hasOneDirectory: Bool
@@ -24,6 +26,7 @@ struct RotationPolicy {
         (flushSize, partSize, zone) = (
             config[S3Settings.flushSize], config[S3Settings.partSize], partitioner.zone
         )
+        compatibility = config[S3Settings.compatibility]
         interval =
             config[S3Settings.rotateInterval] > 0 ? Int64(config[S3Settings.rotateInterval]) : nil
         schedule =

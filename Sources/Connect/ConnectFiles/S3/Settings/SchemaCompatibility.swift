@@ -1,0 +1,88 @@
+internal import ConnectAPI
+internal import ConnectFormats
+
+/// The values of `schema.compatibility`, which determine whether a record is converted to the schema of an open object.
+/// The conversion corresponds to Kafka's `SchemaProjector`.
+enum SchemaCompatibility: String, CaseIterable {
+    case never = "NONE"
+    case backward = "BACKWARD"
+    case forward = "FORWARD"
+    /// Confluent's connector treats FULL like BACKWARD.
+    case full = "FULL"
+
+    /// Returns a value converted to `target`, or nil if the value needs an object with its own schema.
+    func project(_ data: SchemaAndValue, to target: Schema?) -> SchemaAndValue? {
+        guard self != .never, let source = data.schema, let target, source.name == target.name
+        else { return nil }
+        // Without versions, a schema that has an additional field counts as the newer schema.
+        var dropsFields = self == .forward
+        if let version = source.version, let targetVersion = target.version,
+            version != targetVersion
+        {
+            guard (version > targetVersion) == (self == .forward) else { return nil }
+            dropsFields = true
+        }
+        return Self.project(data.value, from: source, to: target, dropsFields: dropsFields).map {
+            SchemaAndValue(target, $0)
+        }
+    }
+
+    /// The number types, each of which can be promoted to the later types.
+    private static let promotions: [Schema.Kind] = [
+        .int8, .int16, .int32, .int64, .float32, .float64,
+    ]
+
+    private static func project(
+        _ value: Value, from source: Schema, to target: Schema, dropsFields: Bool
+    ) -> Value? {
+        func convert(_ value: Value, _ source: Schema?, _ target: Schema?) -> Value? {
+            guard let source, let target else { return nil }
+            return project(value, from: source, to: target, dropsFields: dropsFields)
+        }
+        guard source != target else { return value }
+        // The name and the parameters of a primitive schema give the value its meaning, such as the unit of a time.
+        guard
+            !source.kind.isPrimitive
+                || (source.name == target.name && source.parameters == target.parameters)
+        else { return nil }
+        guard source.kind == target.kind else {
+            guard let from = promotions.firstIndex(of: source.kind),
+                let to = promotions.firstIndex(of: target.kind), from < to
+            else { return nil }
+            return value.isNull ? absentValue(of: target) : value.convertedNumber(to: target.kind)
+        }
+        if value.isNull { return target.isOptional ? .null : absentValue(of: target) }
+        if let contents = value.struct {
+            guard dropsFields || source.fields.allSatisfy({ target.field($0.name) != nil }) else {
+                return nil
+            }
+            let values = target.fields.compactMap { field -> Value? in
+                guard let old = source.field(field.name) else {
+                    return absentValue(of: field.schema)
+                }
+                return convert(contents.values[old.index], old.schema, field.schema)
+            }
+            return values.count == target.fields.count
+                ? .struct(Struct(target, values: values)) : nil
+        }
+        if case .array(let elements) = value {
+            let converted = elements.compactMap {
+                convert($0, source.valueSchema, target.valueSchema)
+            }
+            return converted.count == elements.count ? .array(converted) : nil
+        }
+        guard case .map(let entries) = value else { return value }
+        let converted = entries.compactMap { entry -> MapEntry? in
+            guard let key = convert(entry.key, source.keySchema, target.keySchema),
+                let value = convert(entry.value, source.valueSchema, target.valueSchema)
+            else { return nil }
+            return MapEntry(key: key, value: value)
+        }
+        return converted.count == entries.count ? .map(converted) : nil
+    }
+
+    /// Returns the value of a field that a record lacks, or nil if the field is required and has no default.
+    private static func absentValue(of schema: Schema) -> Value? {
+        schema.isOptional || !schema.defaultValue.isNull ? Value?.some(schema.defaultValue) : nil
+    }
+}

@@ -1,0 +1,61 @@
+internal import Bytes
+internal import ConnectAPI
+internal import ObjectStore
+
+/// The state that keeps the sink from overwriting objects when a partition uses its offsets again (decision 0376).
+///
+/// A small S3 object identifies the latest record that may be in the bucket. If the partition still has that record,
+/// the records up to its offset are repetitions, and may replace their objects. Otherwise a new *generation* begins,
+/// whose objects have other names.
+struct PartitionGeneration {
+    /// The number of the generation, starting at 1.
+    private(set) var number = 1
+
+    private let key: String
+    private let client: SinkBucket
+    private var latest: (offset: Int64, fingerprint: UInt64)?
+
+    /// Reads the state from S3. A missing object means that the sink has not stored a record of the partition.
+    init(key: String, client: SinkBucket) throws(ConnectError) {
+        (self.key, self.client) = (key, client)
+        guard let object = try client.perform({ s3 throws(ObjectStoreError) in try s3.object(key) })
+        else { return }
+        let words = String(decoding: object.array, as: UTF8.self).split(
+            whereSeparator: \.isWhitespace)
+        guard words.count == 3, let stored = Int32(words[0]), stored >= 1,
+            let offset = Int64(words[1]), (0..<Int64.max).contains(offset),
+            let fingerprint = UInt64(words[2])
+        else {
+            throw ConnectError(
+                .fatal,
+                "The S3 object \(key), which identifies the latest stored record, is corrupt.",
+                remedy:
+                    "Delete the object and restart the task. If the topic has ever been recreated or restored, "
+                    + "also change topics.dir, so that the task overwrites no object.")
+        }
+        (number, latest) = (Int(stored), (offset, fingerprint))
+    }
+
+    /// Handles a record with which the task starts or has returned to an earlier offset. Returns true if the record
+    /// begins a new generation.
+    mutating func resume(at record: SinkRecord, _ context: any SinkTaskContext) throws(ConnectError)
+        -> Bool
+    {
+        guard let (offset, fingerprint) = latest, record.offset <= offset else { return false }
+        guard let lookup = context as? any RecordLookupContext else {
+            throw ConnectError(.config, "The S3 sink can run only in a Connect worker.")
+        }
+        if try lookup.hasRecord(at: offset, of: record.origin, fingerprint: fingerprint) {
+            return false
+        }
+        (number, latest) = (number + 1, nil)
+        return true
+    }
+
+    /// Records the last record of a batch. Call this method before an object of the batch becomes visible.
+    mutating func store(offset: Int64, fingerprint: UInt64) throws(ConnectError) {
+        guard offset > latest?.offset ?? -1 else { return }
+        try client.putObject(key, SharedBytes(utf8: "\(number) \(offset) \(fingerprint)\n"))
+        latest = (offset, fingerprint)
+    }
+}
