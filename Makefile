@@ -69,7 +69,7 @@ BIOME := $(BUILD)/biome/bin/biome
 .PHONY: deps packages python java build quick quick-test debug-build executables lint-sources test test-all unit seeds integration \
 	test-packages all-packages core-python deps-notice simulate simulate-soak simulate-mutants fuzz lint api format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist dist-test docker-image docker-test clean help \
-	coverage seaweedfs opensearch mysql helm console-screenshots docs release-check kubernetes kubernetes-test
+	coverage seaweedfs opensearch mysql helm console-screenshots docs release-check kubernetes kubernetes-test capture-histories
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
@@ -94,7 +94,7 @@ all-packages: test-packages
 	@$(INSTALL_PACKAGES) $(EXTENDED_PACKAGES)
 
 coverage: test-packages
-integration fuzz bench debezium-bench failover-bench counts console-screenshots librdkafka-suite upgrade-drill: all-packages
+integration capture-histories fuzz bench debezium-bench failover-bench counts console-screenshots librdkafka-suite upgrade-drill: all-packages
 
 core-python: .venv/.core-installed
 
@@ -233,6 +233,9 @@ coverage: packages ## run the Swift tests in an instrumented build, and print th
 
 integration: executables python java ## run both tiers of the process tests; TESTS=arguments selects tests with pytest's arguments
 	$(if $(TESTS),$(PYTEST) $(TESTS),@$(STAGES) core extended)
+
+capture-histories: executables python ## capture 300 generated histories of each database, and check the topics; SEEDS=a-b selects a range
+	MARTLET_HISTORIES=$(or $(SEEDS),1-300) $(PYTEST) --time-limit=14400 Tests/Integration/Connectors/test_capture_histories.py
 
 quick-test: core-python ## run the commands of the README and of the quickstart on the quick profile
 	@$(STAGES) quick

@@ -1,0 +1,287 @@
+"""A seeded generator of database histories for the tests of change data capture.
+
+A history is a sequence of SQL steps in a schema of its own. A *harmless* step leaves the topics equal to the tables.
+The other steps change rows without change events. A third of the histories have only harmless steps.
+"""
+
+import random
+
+TEXT_KEYS = ["a", "A", "á", "a ", "ß", "ss", "😀", "😁", "é", "e\u0301", "o''b", "0", "00", "Z", "ı", "i"]
+LONG_KEYS = ["x" * 600 + f"{number:02}" for number in range(16)]
+NUMBER_KEYS = [*range(12), -1, -(2**63), 2**63 - 1, 2**53 + 1]
+PARTITIONS = {"p0": (0, 10), "p1": (10, 20), "p2": (20, 30)}
+COMMON = "version int NOT NULL, note varchar(40)"
+
+
+class History:
+    """The base class of the generators. `columns` has the captured tables, and `keys` has their key columns."""
+
+    def __init__(self, seed):
+        self.seed, self.schema, self.random = seed, f"h{seed}", random.Random(seed)
+        self.is_harmless = seed % 3 == 0
+        self.counter = 0
+        text_type = self.random.choice(self.TEXT_TYPES)
+        self.key_definition, key, self.item_keys = self.random.choice(
+            [
+                ("id bigint", ["id"], [(str(number),) for number in NUMBER_KEYS]),
+                (f"id {text_type}", ["id"], [(f"'{text}'",) for text in TEXT_KEYS]),
+                ("id varchar(700)", ["id"], [(f"'{text}'",) for text in LONG_KEYS]),
+                (f"id int, tag {text_type}", ["tag", "id"], [(f"'{t}'", n) for t in TEXT_KEYS[:8] for n in "12"]),
+            ]
+        )
+        self.keys = {"items": key, "parts": ["id"], "children": ["id"]}
+        self.columns = {table: [*key, "version", "note"] for table, key in self.keys.items()}
+        self.columns["children"].append("parent")
+
+    def next_number(self):
+        """Returns a number that is higher than all earlier numbers, so that the versions of a row only increase."""
+        self.counter += 1
+        return self.counter
+
+    def setup(self):
+        """Returns the statements that create and fill the tables. The table `parents` is not captured."""
+        statements = [
+            f"CREATE TABLE items ({self.key_definition}, {COMMON}, PRIMARY KEY ({', '.join(self.keys['items'])}))",
+            *self.create_partitioned_table(),
+            "CREATE TABLE grandparents (id int PRIMARY KEY)",
+            "CREATE TABLE parents (id int PRIMARY KEY, up int, "
+            "FOREIGN KEY (up) REFERENCES grandparents (id) ON DELETE CASCADE)",
+            f"CREATE TABLE children (id int PRIMARY KEY, {COMMON}, parent int, FOREIGN KEY (parent) "
+            f"REFERENCES parents (id) ON DELETE {self.random.choice(['CASCADE', 'SET NULL'])})",
+        ]
+        for table in ["items", "parts", "children"] * 8:
+            statements += self.upsert(table)
+        return self.script(statements)
+
+    def step(self, only_writes=False):
+        """Returns the next statements. Several of them may share a transaction."""
+        operations = [self.upsert] * 3 + [self.update, self.delete, self.change_key]
+        schema_changes = [self.add_column, self.drop_column, self.add_index, self.swap_with_copy, self.rebuild]
+        if not self.is_harmless:
+            schema_changes += [self.swap_with_other_rows, self.truncate, self.recreate, self.add_table, self.cascade]
+            schema_changes += [self.write_under_another_name, self.fill_column, self.rename_column]
+            schema_changes += [self.exchange_partition, self.empty_partition, *self.other_harmful_operations()]
+        statements = []
+        for _ in range(self.random.randint(1, 5)):
+            if only_writes or self.random.random() < 0.7:
+                statements += self.random.choice(operations)(self.random.choice(sorted(self.columns)))
+            else:
+                statements += self.random.choice(schema_changes)()
+        return self.script(["BEGIN", *statements, "COMMIT"] if self.random.random() < 0.5 else statements)
+
+    def script(self, statements):
+        return "".join(f"{statement};\n" for statement in [self.USE.format(self.schema), *statements])
+
+    def other_harmful_operations(self):
+        return []
+
+    def random_key(self, table):
+        return self.random.choice(self.item_keys) if table == "items" else (str(self.random.randrange(30)),)
+
+    def has_key(self, table, key):
+        return " AND ".join(f"{column} = {value}" for column, value in zip(self.keys[table], key, strict=True))
+
+    def some_rows(self):
+        return f"version % 3 = {self.random.randrange(3)}"
+
+    def upsert(self, table, name=None):
+        version, note = self.next_number(), self.random.choice(["NULL", "''", "'é😀'", "'note'"])
+        row = dict(zip(self.keys[table], self.random_key(table), strict=True)) | {"version": version, "note": note}
+        statements = []
+        if table == "children":
+            row["parent"] = parent = self.random.randrange(6)
+            statements = [
+                f"INSERT INTO grandparents VALUES ({parent % 3}) {self.on_conflict(['id'])} id = {parent % 3}",
+                f"INSERT INTO parents VALUES ({parent}, {parent % 3}) {self.on_conflict(['id'])} up = {parent % 3}",
+            ]
+        values = ", ".join(map(str, row.values()))
+        update = f"{self.on_conflict(self.keys[table])} version = {version}, note = {note}"
+        return [*statements, f"INSERT INTO {name or table} ({', '.join(row)}) VALUES ({values}) {update}"]
+
+    def update(self, table, name=None):
+        return [f"UPDATE {name or table} SET version = {self.next_number()} WHERE {self.some_rows()}"]
+
+    def delete(self, table, name=None):
+        return [f"DELETE FROM {name or table} WHERE {self.has_key(table, self.random_key(table))}"]
+
+    def change_key(self, table):
+        old, new = (self.has_key(table, self.random_key(table)) for _ in range(2))
+        return [
+            f"DELETE FROM {table} WHERE {new} AND NOT ({old})",
+            f"UPDATE {table} SET {new.replace(' AND ', ', ')}, version = {self.next_number()} WHERE {old}",
+        ]
+
+    def write_to(self, name):
+        """Changes the rows of a table that has the definition of `items`."""
+        operations = self.random.choices([self.upsert, self.update, self.delete], k=3)
+        return [statement for operation in operations for statement in operation("items", name)]
+
+    def added_columns(self):
+        return [column for column in self.columns["items"] if column.startswith("c")]
+
+    def add_column(self, default=""):
+        self.columns["items"].append(column := f"c{self.next_number()}")
+        return [f"ALTER TABLE items ADD {column} int {default}"]
+
+    def fill_column(self):
+        return self.add_column("DEFAULT 7")
+
+    def drop_column(self):
+        if not (columns := self.added_columns()):
+            return []
+        self.columns["items"].remove(columns[0])
+        return [f"ALTER TABLE items DROP {columns[0]}"]
+
+    def rename_column(self):
+        if not (columns := self.added_columns()):
+            return []
+        self.columns["items"].remove(columns[0])
+        self.columns["items"].append(name := f"c{self.next_number()}")
+        return [f"ALTER TABLE items RENAME COLUMN {columns[0]} TO {name}"]
+
+    def add_index(self):
+        return [f"CREATE INDEX i{self.next_number()} ON items (version)"]
+
+    def swap_with_copy(self, change=lambda name: []):
+        """Replaces `items` as a tool for online schema changes does."""
+        copy = [self.CREATE_LIKE.format("copy", "items"), "INSERT INTO copy SELECT * FROM items", *change("copy")]
+        return [*copy, *self.rename(("items", "old"), ("copy", "items")), *self.publish("items"), "DROP TABLE old"]
+
+    def swap_with_other_rows(self):
+        return self.swap_with_copy(self.write_to)
+
+    def write_under_another_name(self):
+        return [*self.rename(("items", "away")), *self.write_to("away"), *self.rename(("away", "items"))]
+
+    def truncate(self):
+        return [f"TRUNCATE {self.random.choice(sorted(self.columns))}"]
+
+    def recreate(self):
+        statements = [self.CREATE_LIKE.format("copy", "items"), "DROP TABLE items"]
+        return [*statements, *self.rename(("copy", "items")), *self.publish("items")]
+
+    def add_table(self):
+        """Fills a table, and then gives the table a captured name."""
+        name = f"late{self.next_number()}"
+        self.keys[name], self.columns[name] = ["id"], ["id", "version", "note"]
+        rows = [statement for _ in range(4) for statement in self.upsert(name, "draft")]
+        create = f"CREATE TABLE draft (id int PRIMARY KEY, {COMMON})"
+        return [create, *rows, *self.rename(("draft", name)), *self.publish(name)]
+
+    def cascade(self):
+        return [f"DELETE FROM {self.random.choice(['parents', 'grandparents'])} WHERE id = {self.random.randrange(3)}"]
+
+    def exchange_partition(self):
+        partition, (start, end) = self.random.choice(sorted(PARTITIONS.items()))
+        rows = ", ".join(f"({key}, {self.next_number()}, 'new')" for key in self.random.sample(range(start, end), 4))
+        create = f"CREATE TABLE staged (id int PRIMARY KEY, {COMMON})"
+        return [create, f"INSERT INTO staged VALUES {rows}", *self.replace_partition(partition)]
+
+    def publish(self, table):
+        return []
+
+
+class PostgreSQLHistory(History):
+    """With `lists_tables`, the publication names each table. Otherwise the publication is FOR ALL TABLES."""
+
+    TEXT_TYPES = ["text", 'varchar(20) COLLATE "und-x-icu"', 'text COLLATE "POSIX"']
+    USE, CREATE_LIKE = "SET search_path = {}", "CREATE TABLE {} (LIKE {} INCLUDING ALL)"
+
+    def __init__(self, seed, lists_tables):
+        super().__init__(seed)
+        self.lists_tables = lists_tables
+
+    def setup(self):
+        publish = self.script(self.publish("items, parts, children"))
+        return f"CREATE SCHEMA {self.schema};\n{super().setup()}{publish}"
+
+    def on_conflict(self, key):
+        return f"ON CONFLICT ({', '.join(key)}) DO UPDATE SET"
+
+    def create_partitioned_table(self):
+        return [f"CREATE TABLE parts (id int PRIMARY KEY, {COMMON}) PARTITION BY RANGE (id)"] + [
+            f"CREATE TABLE {name} PARTITION OF parts FOR VALUES FROM ({start}) TO ({end})"
+            for name, (start, end) in PARTITIONS.items()
+        ]
+
+    def rename(self, *pairs):
+        return [f"ALTER TABLE {old} RENAME TO {new}" for old, new in pairs]
+
+    def publish(self, table):
+        return [f"ALTER PUBLICATION dbz_publication ADD TABLE {table}"] if self.lists_tables else []
+
+    def rebuild(self):
+        return ["ALTER TABLE items ALTER version TYPE int USING version + 0"]
+
+    def replace_partition(self, name):
+        bounds = "FOR VALUES FROM ({}) TO ({})".format(*PARTITIONS[name])
+        attach = f"ALTER TABLE parts ATTACH PARTITION {name} {bounds}"
+        return [
+            f"ALTER TABLE parts DETACH PARTITION {name}",
+            f"DROP TABLE {name}",
+            *self.rename(("staged", name)),
+            attach,
+        ]
+
+    def empty_partition(self):
+        return [f"TRUNCATE {self.random.choice(sorted(PARTITIONS))}"]
+
+    def other_harmful_operations(self):
+        return [self.write_unpublished, self.rewrite_values, self.write_in_another_schema]
+
+    def write_unpublished(self):
+        if not self.lists_tables:
+            return ["ALTER TABLE items SET UNLOGGED", *self.write_to("items"), "ALTER TABLE items SET LOGGED"]
+        return ["ALTER PUBLICATION dbz_publication DROP TABLE items", *self.write_to("items"), *self.publish("items")]
+
+    def rewrite_values(self):
+        return ["ALTER TABLE items ALTER note TYPE varchar(40) USING 'rewritten'"]
+
+    def write_in_another_schema(self):
+        away = f"away{self.seed}"
+        writes = self.write_to(f"{away}.items")
+        return [f"ALTER SCHEMA {self.schema} RENAME TO {away}", *writes, f"ALTER SCHEMA {away} RENAME TO {self.schema}"]
+
+
+class BinlogHistory(History):
+    TEXT_TYPES = [f"varchar(20) COLLATE utf8mb4_{name}" for name in ("bin", "general_ci", "unicode_ci", "turkish_ci")]
+    USE, CREATE_LIKE = "USE {}", "CREATE TABLE {} LIKE {}"
+
+    def setup(self):
+        return f"CREATE DATABASE {self.schema};\n{super().setup()}"
+
+    def on_conflict(self, key):
+        return "ON DUPLICATE KEY UPDATE"
+
+    def create_partitioned_table(self):
+        partitions = ", ".join(f"PARTITION {name} VALUES LESS THAN ({end})" for name, (_, end) in PARTITIONS.items())
+        return [f"CREATE TABLE parts (id int PRIMARY KEY, {COMMON}) PARTITION BY RANGE (id) ({partitions})"]
+
+    def rename(self, *pairs):
+        return ["RENAME TABLE " + ", ".join(f"{old} TO {new}" for old, new in pairs)]
+
+    def rebuild(self):
+        return ["ALTER TABLE items FORCE"]
+
+    def replace_partition(self, name):
+        return [f"ALTER TABLE parts EXCHANGE PARTITION {name} WITH TABLE staged", "DROP TABLE staged"]
+
+    def empty_partition(self):
+        return [f"ALTER TABLE parts TRUNCATE PARTITION {self.random.choice(sorted(PARTITIONS))}"]
+
+    def other_harmful_operations(self):
+        return [self.replace_column, self.write_through_trigger]
+
+    def replace_column(self):
+        return ["ALTER TABLE items DROP note", "ALTER TABLE items ADD note varchar(40)"]
+
+    def write_through_trigger(self):
+        """Changes `parts` through a statement that is logged as text, and whose target is not captured."""
+        return [
+            "CREATE TABLE requests (id int PRIMARY KEY)",
+            f"CREATE TRIGGER applies AFTER INSERT ON requests FOR EACH ROW {self.update('parts')[0]}",
+            "SET binlog_format = STATEMENT",
+            "INSERT INTO requests VALUES (1)",
+            "SET binlog_format = ROW",
+            "DROP TABLE requests",
+        ]
