@@ -27,6 +27,8 @@ public enum BatchRejection: Error, Hashable, Sendable {
     case invalidRecords([RecordRejection])
     /// Recompressing the records with the topic's codec failed.
     case recompressionFailed(CompressionError)
+    /// A restore is filling the topic, and the batch comes from another producer.
+    case topicIsBeingRestored
 
     /// The error code for the Produce response.
     public var errorCode: ErrorCode {
@@ -39,6 +41,7 @@ public enum BatchRejection: Error, Hashable, Sendable {
         case .largerThanSegment: .recordListTooLarge
         case .invalidRecords(let records):
             records.contains(where: \.isTimestampError) ? .invalidTimestamp : .invalidRecord
+        case .topicIsBeingRestored: .policyViolation
         case .recompressionFailed: .unknownServerError
         case .malformed(let error): error.errorCodeForProducer
         }
@@ -62,6 +65,8 @@ public enum BatchRejection: Error, Hashable, Sendable {
         case .controlBatch: "clients may not write control records"
         case .incompleteProducer(let epoch, let sequence):
             "the batch has a producer id, but an invalid epoch (\(epoch)) or sequence (\(sequence))"
+        case .topicIsBeingRestored:
+            "the topic accepts no records until `martlet restore` has finished"
         case .zstdNotAllowed: "zstd needs Produce version 7 or later"
         case .tooLarge(let size, let max):
             "the batch of \(size) bytes exceeds the limit of \(max) bytes"

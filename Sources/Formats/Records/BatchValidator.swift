@@ -27,7 +27,7 @@ public enum BatchValidator {
         schemas: (any SchemaVerifier)? = nil
     ) throws(BatchRejection) -> ValidatedBatch {
         let batch = try onlyBatch(in: payload, rules: rules)
-        try checkHeader(batch.header)
+        try checkHeader(batch.header, rules: rules)
         let records: SharedBytes
         var scan = RecordValidationPass(batch.header, rules: rules, now: now)
         do {
@@ -41,9 +41,11 @@ public enum BatchValidator {
             throw .malformed(error)
         }
         guard scan.rejections.isEmpty else { throw .invalidRecords(scan.rejections) }
+        let keepsOffsets = rules.restoringProducerID != nil
+        if keepsOffsets { try checkOffsetsAscend(in: records, of: batch.header) }
 
         var storedBatch = try rebuildIfNeeded(
-            batch, records: records, renumbers: scan.hasWrongOffsets, rules: rules)
+            batch, records: records, renumbers: scan.hasWrongOffsets && !keepsOffsets, rules: rules)
         guard storedBatch.sizeInBytes <= rules.segmentBytes else {
             throw .largerThanSegment(
                 size: storedBatch.sizeInBytes, segmentBytes: rules.segmentBytes)
@@ -97,8 +99,31 @@ public enum BatchValidator {
         }
     }
 
-    private static func checkHeader(_ header: RecordBatchHeader) throws(BatchRejection) {
-        guard header.recordCount > 0, header.recordCount - 1 == header.lastOffsetDelta else {
+    /// Checks that the offsets of the validated `records` ascend and lie within the offsets of their batch.
+    private static func checkOffsetsAscend(in records: SharedBytes, of header: RecordBatchHeader)
+        throws(BatchRejection)
+    {
+        var reader = ByteReader(records)
+        var previous: Int32 = -1
+        for index in 0..<header.recordCount {
+            let delta: Int32
+            do { delta = try RecordFields(&reader).offsetDelta } catch {
+                throw .malformed(.malformedRecord(index: Int(index), RecordFormatError(error)))
+            }
+            guard previous < delta, delta <= header.lastOffsetDelta else {
+                throw .inconsistentCount(
+                    records: header.recordCount, lastOffsetDelta: header.lastOffsetDelta)
+            }
+            previous = delta
+        }
+    }
+
+    private static func checkHeader(_ header: RecordBatchHeader, rules: BatchValidationConfig)
+        throws(BatchRejection)
+    {
+        if let producer = rules.restoringProducerID {
+            guard header.producerID.rawValue == producer else { throw .topicIsBeingRestored }
+        } else if header.recordCount <= 0 || header.recordCount - 1 != header.lastOffsetDelta {
             throw .inconsistentCount(
                 records: header.recordCount, lastOffsetDelta: header.lastOffsetDelta)
         }

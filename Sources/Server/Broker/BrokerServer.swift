@@ -270,10 +270,12 @@ public final class BrokerServer: Sendable {
                 features: features, rack: configuration.rack,
                 directories: brokerStorage.directories.map(\.id).filter { $0 != .lost })
         }
-        return ControlPlane(
+        let controlPlane = ControlPlane(
             node: node, shards: shards, quorum: quorum, controller: controller,
             registration: registration, storage: brokerStorage, listenerShard: listenerShard,
             logOwners: group.logOwners)
+        controlPlane.checkRestorePlan(in: storage.bootstrap)
+        return controlPlane
     }
 
     private static func makeController(

@@ -109,6 +109,12 @@ package final class ControlPlane {
         }
     }
 
+    /// Makes the node stop if a restore wrote `bootstrap` and the cluster was restored differently.
+    package func checkRestorePlan(in bootstrap: [MetadataRecord]) {
+        publisher.restorePlanCheck = RestorePlanCheck(bootstrap: bootstrap)
+        publisher.failed = { [weak self] in self?.failed?($0) }
+    }
+
     package func start() {
         quorum.listener = self
         quorum.failed = { [weak self] in self?.failed?($0) }

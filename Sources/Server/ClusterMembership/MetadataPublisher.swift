@@ -41,6 +41,9 @@ package final class MetadataPublisher {
     var logComparisonMayHaveStarted: (() -> Void)?
     /// Called after a metadata update has been posted to the shards.
     var published: ((MetadataDelta) -> Void)?
+    var restorePlanCheck = RestorePlanCheck(bootstrap: [])
+    /// Called with the reason if the node must stop instead of applying the metadata.
+    var failed: ((String) -> Void)?
     private let lastOffset: Gauge
     private let lastTimestamp: Gauge
     private let failures: Counter
@@ -185,6 +188,11 @@ package final class MetadataPublisher {
         publishACLs()
         publishCredentials()
         guard isOpen else { return }
+        if let mismatch = restorePlanCheck.mismatch(in: replay.published) {
+            publishingState = .closed
+            failed?(mismatch)
+            return
+        }
         // A controller-only node publishes while it replays its log, which may contain outdated configs.
         if !replay.isInTransaction, node.configuration.isBroker || replayedOffset.next >= storedEnd
         {

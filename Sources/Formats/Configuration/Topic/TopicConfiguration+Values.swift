@@ -27,6 +27,8 @@ extension TopicConfiguration {
         maxCompactionLag = values.duration("max.compaction.lag.ms")
         minInSyncReplicas = values.int("min.insync.replicas")
         preallocates = values.flag("preallocate")
+        restoringProducerID = overrides[RestoreSettings.producerName].flatMap { Int64($0.trimmed) }
+            .flatMap { $0 >= 0 ? $0 : nil }
         let size = values.int("retention.bytes")
         retentionBytes = size < 0 ? nil : size
         let age = values.int("retention.ms")

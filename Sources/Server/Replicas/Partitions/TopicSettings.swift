@@ -94,6 +94,7 @@ extension BatchValidationConfig {
         timestampType = topic.timestampType == .logAppendTime ? .logAppendTime : .createTime
         timestampBeforeMax = topic.timestampBeforeMax
         timestampAfterMax = topic.timestampAfterMax
+        restoringProducerID = topic.restoringProducerID
         switch topic.compression {
         case .producer: compressionPolicy = .asProduced
         case .uncompressed: compressionPolicy = .recompressed(.none, level: nil)

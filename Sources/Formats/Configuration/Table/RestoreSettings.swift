@@ -1,0 +1,8 @@
+/// The names of the configs that `martlet restore` sets.
+public enum RestoreSettings {
+    /// The topic config that names the only producer of a topic that is being restored (decision 0367).
+    public static let producerName = "restore.producer.id"
+    /// The cluster config that identifies the restore point and the replica placement of a cluster that was restored
+    /// with a chosen cluster ID (decision 0368).
+    public static let planName = "restore.plan"
+}

@@ -1,0 +1,30 @@
+internal import Configuration
+internal import InternalRecords
+internal import Metadata
+internal import Model
+
+/// The check that a restored node has the same restore point and replica placement as its cluster (decision 0368).
+///
+/// A restore with a chosen cluster ID stores its plan as a cluster config in the node's bootstrap records. The first
+/// controller writes its own bootstrap records to the metadata log, so that controller's plan is the cluster's plan.
+struct RestorePlanCheck {
+    private var ownPlan: String?
+
+    init(bootstrap: [MetadataRecord]) {
+        for case .config(let config) in bootstrap where config.name == RestoreSettings.planName {
+            ownPlan = config.value
+        }
+    }
+
+    /// Returns the reason why the node must stop, or nil if the node may apply `image` to its logs.
+    func mismatch(in image: MetadataImage) -> String? {
+        guard let ownPlan,
+            let plan = image.config(RestoreSettings.planName, of: ConfigResource(.broker, "")),
+            plan != ownPlan
+        else { return nil }
+        return
+            "This node was restored as \(ownPlan), but the cluster was restored as \(plan). Their logs do not "
+            + "match. Empty the directories of this node, and restore it with the --time, --brokers and "
+            + "--replication-factor of the cluster."
+    }
+}
