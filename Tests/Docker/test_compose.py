@@ -57,6 +57,30 @@ class Walkthrough(ComposeTest):
         self.assertIn("No records were lost", run(os.path.join(ROOT, "docker", "failover-demo.sh"), timeout=400).stdout)
 
 
+class Backup(ComposeTest):
+    def test_the_documented_commands_restore_the_cluster_from_the_backup_service(self):
+        with open(os.path.join(ROOT, "docs", "operations", "backup-deployments.md")) as file:
+            start, restore = re.findall(r"```sh\n(.*?)```", file.read(), re.S)[:2]
+        self.up(COMPOSE_FILE=re.search(r"COMPOSE_FILE=(\S+)", start)[1])
+        self.wait_until("healthy", *BROKERS)
+        topic = "--bootstrap-server localhost:9092 --topic t"
+        self.execute("kafka-1", f"martlet topics {topic} --create; echo kept | martlet console-producer {topic}")
+
+        def listing():
+            done = self.execute("backup", 'martlet backup list --from "$BACKUP_URL" --json', check=False)
+            return json.loads(done.stdout or "{}")
+
+        self.wait_for(
+            "a point", lambda: any(each["topic"] == "t" and each["offsets"] for each in listing().get("contents", []))
+        )
+        script = restore.replace("docker compose", " ".join(self.command))
+        run("bash", "-euc", script, cwd=ROOT, env=self.environment | {"time": listing()["newest"]}, timeout=600)
+        self.wait_until("healthy", *BROKERS)
+        consumed = self.execute("kafka-2", f"martlet console-consumer {topic} --from-beginning --max-messages 1")
+        self.assertEqual(consumed.stdout.split(), ["kept"])
+        self.wait_for("a point of the restored cluster", listing)
+
+
 class Platform(ComposeTest):
     def request(self, port, path, body=None):
         """Returns the body of the response from a published port, or an empty string if the request fails."""

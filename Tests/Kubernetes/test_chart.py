@@ -181,6 +181,37 @@ class Chart(unittest.TestCase):
         self.assertEqual(self.pod_ids(), pods)
         self.assert_consumes("abc")
 
+    def test_a_release_with_empty_volumes_is_restored_from_the_backup_of_an_earlier_release(self):
+        claim = {
+            "apiVersion": "v1",
+            "kind": "PersistentVolumeClaim",
+            "metadata": {"name": "backup"},
+            "spec": {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Gi"}}},
+        }
+        self.kubectl("apply", "--filename=-", input=json.dumps(claim))
+        url = "file:///mnt/backup/first"
+        shared = {
+            "extraVolumes": [{"name": "backup", "persistentVolumeClaim": {"claimName": "backup"}}],
+            "extraVolumeMounts": [{"name": "backup", "mountPath": "/mnt/backup"}],
+        }
+        self.deploy(**shared, backup={"url": url})
+        self.wait_until_ready()
+        self.create_topic()
+        self.produce("abc")
+
+        def listing():
+            command = ["exec", "martlet-backup-0", "--", "martlet", "backup", "list", "--from", url, "--json"]
+            return json.loads(self.kubectl(*command, check=False).stdout or "{}")
+
+        content = {"topic": "t", "partitions": 3, "offsets": 3}
+        eventually(lambda: content in listing().get("contents", []), self.diagnosis, TIMEOUT)
+        newest = listing()["newest"]
+        run("helm", "uninstall", "martlet", "--namespace", self.namespace, "--wait")
+        self.kubectl("delete", "pvc", *[f"data-martlet-{ordinal}" for ordinal in range(3)])
+        self.deploy(**shared, restore={"url": url, "time": newest})
+        self.wait_until_ready()
+        self.assert_consumes("abc")
+
     def test_the_console_of_a_cluster_without_sasl_is_reachable_only_inside_the_pod(self):
         self.deploy(replicas=1, controllers={"replicas": 1})
         self.wait_until_ready(1)

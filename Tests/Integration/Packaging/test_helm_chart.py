@@ -22,7 +22,7 @@ from confluent_kafka.admin import AdminClient
 
 from support.bridged_cluster import ISOLATED, missing_prerequisite
 from support.cluster import ROOT, run
-from support.kubelet import Kubelet, matches, read, write
+from support.kubelet import Kubelet, Pod, matches, read, write
 from support.security.certificates import Certificates
 
 CHART = os.path.join(ROOT, "docker", "helm", "martlet")
@@ -176,6 +176,13 @@ class Rendering(unittest.TestCase):
             self.assertIn(f"http.listener={'0.0.0.0' if is_exposed else '127.0.0.1'}:9644", properties)
             self.assertIn(f"console.allow.writes={str('sasl' in values).lower()}", properties)
 
+    def test_the_documented_backup_and_restore_values_pass_the_linter(self):
+        page = read(os.path.join(ROOT, "docs", "operations", "backup-deployments.md"))
+        backup, restore = map(yaml.safe_load, re.findall(r"```yaml\n(.*?)```", page, re.S))
+        for values in backup, restore | {"backup": backup["backup"] | restore["backup"]}:
+            done = helm("lint", "--strict", CHART, values=documented_values() | values)
+            self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
+
     def test_a_new_configuration_restarts_the_pods_but_a_new_broker_does_not(self):
         def template(values):
             return of_kind(render(values), "StatefulSet")[0]["spec"]["template"]
@@ -191,6 +198,8 @@ class Rendering(unittest.TestCase):
             ({"sasl": {"enabled": True}}, "needs sasl.secretName"),
             ({"sasl": {"mechanism": "PLAIN"}}, "must be SCRAM"),
             ({"external": {"enabled": True}}, "for each broker"),
+            ({"restore": {"url": "s3://b/p"}}, "needs restore.time"),
+            ({"restore": {"url": "s3://b/p", "time": "t"}, "backup": {"url": "s3://b/p"}}, "new location"),
         ]:
             self.assertIn(message, helm("template", "martlet", CHART, values=values).stderr)
 
@@ -450,6 +459,42 @@ class Pods(unittest.TestCase):
         self.start(self.install({"replicas": 1, "controllers": {"replicas": 1}, "console": {"expose": True}}))
         self.tool("topics", "--create", "--topic", "t")
         self.assert_console_lists_topic(f"http://{SERVICE}:9644")
+
+    @isolated
+    def test_a_cluster_with_tls_and_sasl_is_restored_from_the_backup_of_its_backup_pod(self):
+        url, key = f"file://{self.directory}/backup", os.path.join(self.directory, "key")
+        write(key, base64.b64encode(os.urandom(32)).decode())
+        secrets = self.secrets() | {"backup-key": {"key": read(key)}}
+        values = {name: documented_values()[name] for name in ("tls", "sasl")}
+        values |= {"replicas": 1, "controllers": {"replicas": 1}}
+        backup = {"url": url, "keySecretName": "backup-key", "arguments": ["--interval-ms", 200]}
+        pods = {pod.name: pod for pod in self.install(values | {"backup": backup}, secrets)}
+        self.start([pods["martlet-0"]])
+        login = (
+            'org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="admin-secret";'
+        )
+        client = {"security_protocol": "SASL_SSL", "sasl_mechanism": "SCRAM-SHA-512", "sasl_jaas_config": login}
+        self.options = ["--command-config", self.certificates.properties(**client)]
+        self.tool("topics", "--create", "--topic", "t")
+        self.produce("a")
+        self.assertTrue(pods["martlet-backup-0"].start())
+        self.wait_for(lambda: "restorePointWritten" in read(pods["martlet-backup-0"].log))
+        self.assertIn("martlet_backup_verified_point_age_seconds", self.scrape(pods["martlet-backup-0"]))
+        for pod in pods.values():
+            pod.delete(signal.SIGKILL)
+        shutil.rmtree(os.path.join(pods["martlet-0"].directory, "data"))
+
+        newest = json.loads(run("backup", "list", "--from", url, "--key-file", key, "--json").stdout)["newest"]
+        restore = {"restore": {"url": url, "time": newest}, "backup": {"keySecretName": "backup-key"}}
+        self.kubelet.manifests = render(values | restore)
+        node = Pod(self.kubelet, of_kind(self.kubelet.manifests, "StatefulSet")[0], 0)
+        self.kubelet.pods = [node]
+        self.start([node])
+        self.produce("b")
+        # A restart must not restore the volume again.
+        node.delete()
+        self.start([node])
+        self.assert_records("a", "b")
 
     @isolated
     def test_a_broker_beyond_the_controllers_joins_the_cluster(self):

@@ -63,7 +63,9 @@ class PackageTests(Page):
             file.write(config)
 
     def assert_broker_serves_records(self, script, tools):
-        """Starts a broker with `script`, then produces and consumes a record with the scripts in `tools`."""
+        """Starts a broker with `script`, then produces and consumes a record with the scripts in `tools`.
+
+        Returns the broker's process."""
         process, output = self.background(["bash", "-euc", script])
         self.wait_for("broker start", process, output, lambda: "Kafka Server started" in read(output))
         topic = f"--bootstrap-server localhost:{BASE} --topic events"
@@ -73,6 +75,7 @@ class PackageTests(Page):
             f"{tools}/kafka-console-consumer.sh {topic} --from-beginning --max-messages 1\n"
         )
         self.assertEqual(consumed, "Created topic events.\nhello\n")
+        return process
 
     def test_sha256_checksums_match_the_tarball_the_debian_package_and_the_wheel(self):
         self.assertEqual(
@@ -147,7 +150,9 @@ class PackageTests(Page):
         depends = output_of("dpkg-deb", "--field", self.package, "Depends")
         for name in "adduser", "libc6", "liblz4", "libsnappy", "libssl", "libzstd", "zlib1g":
             self.assertIn(name, depends)
-        self.assertEqual(read(self.root, "DEBIAN", "conffiles"), "/etc/martlet/server.properties\n")
+        self.assertEqual(
+            read(self.root, "DEBIAN", "conffiles"), "/etc/martlet/backup.env\n/etc/martlet/server.properties\n"
+        )
         output_of("md5sum", "--check", "DEBIAN/md5sums", cwd=self.root)
         for script in "postinst", "prerm", "postrm":
             output_of("sh", "-n", os.path.join(self.root, "DEBIAN", script))
@@ -165,18 +170,42 @@ class PackageTests(Page):
         self.write_test_config(self.root + config, os.path.join(self.directory, "server.properties"))
         self.assert_broker_serves_records(f"{self.root}{program} {tool} server.properties", f"{self.root}/usr/bin")
 
+    def test_backup_service_command_writes_a_backup_from_which_the_documented_command_restores_the_node(self):
+        self.write_test_config(self.root + "/etc/martlet/server.properties", f"{self.directory}/server.properties")
+        start, tools = f"exec {self.root}/usr/bin/martlet server-start server.properties", f"{self.root}/usr/bin"
+        node = self.assert_broker_serves_records(start, tools)
+        unit = read(self.root, "lib/systemd/system/martlet-backup.service")
+        settings = read(self.root + re.search(r"(?m)^EnvironmentFile=(.*)$", unit)[1])
+        self.assertIn("\nStateDirectory=martlet-backup\n", unit)
+        settings = on_our_ports(settings).replace("/var/lib/martlet-backup", f"{self.directory}/backup")
+        settings = re.sub(r" --http-listener [\d.:]+", "", settings)
+        self.shell(f"{settings}\n{self.root}{re.search(r'(?m)^ExecStart=(.*)$', unit)[1]} --once")
+        node.terminate()
+        node.wait(TIMEOUT)
+
+        page = read(ROOT, "docs", "operations", "backup-deployments.md")
+        restore = re.search(r"(?m)^sudo -u martlet (martlet restore .*)$", page)[1].replace("/etc/martlet/", "")
+        self.shell(f"{settings}\nurl=$BACKUP_URL\nrm -r data\n{tools}/{restore}")
+        process, output = self.background(["bash", "-euc", start])
+        self.wait_for("broker start", process, output, lambda: "Kafka Server started" in read(output))
+        topic = f"--bootstrap-server localhost:{BASE} --topic events"
+        self.assertEqual(
+            self.shell(f"{tools}/kafka-console-consumer.sh {topic} --from-beginning --max-messages 1"), "hello\n"
+        )
+
     @unittest.skipUnless(shutil.which("systemd-analyze"), "systemd is not installed")
     def test_systemd_unit_file_passes_systemd_analyze_verify(self):
-        unit = os.path.join(self.directory, "martlet.service")
-        with open(unit, "w") as file:
-            # systemd-analyze checks that the program exists.
-            file.write(read(self.root, "lib/systemd/system/martlet.service").replace("=/usr/", f"={self.root}/usr/"))
-        done = subprocess.run(
-            ["systemd-analyze", "verify", "--man=no", unit], capture_output=True, text=True, timeout=TIMEOUT
-        )
-        self.assertEqual(done.returncode, 0, done.stderr)
-        # An unknown setting causes only a warning.
-        self.assertNotIn("martlet.service", done.stderr)
+        for name in "martlet.service", "martlet-backup.service":
+            unit = os.path.join(self.directory, name)
+            with open(unit, "w") as file:
+                # systemd-analyze checks that the program exists.
+                file.write(read(self.root, "lib/systemd/system", name).replace("=/usr/", f"={self.root}/usr/"))
+            done = subprocess.run(
+                ["systemd-analyze", "verify", "--man=no", unit], capture_output=True, text=True, timeout=TIMEOUT
+            )
+            self.assertEqual(done.returncode, 0, done.stderr)
+            # An unknown setting causes only a warning.
+            self.assertNotIn(name, done.stderr)
 
 
 if __name__ == "__main__":

@@ -109,6 +109,26 @@ networkPolicy:
         matchExpressions:
           - {key: app.kubernetes.io/name, operator: In, values: [prometheus, prometheus-agent]}
 
+backup:
+  # Runs `martlet backup run` in one pod if set: s3://bucket/prefix, or a file:// URL on one of the extraVolumes.
+  url: ""
+  # Further arguments, such as --exclude.
+  arguments: [--retention, P7D]
+  # A secret whose key `key` has the encryption key of the backup. It also applies to `restore`.
+  keySecretName: ""
+  # Environment variables with the credentials of the store. They also apply to `restore`.
+  env: []
+  resources:
+    requests: {cpu: 100m, memory: 512Mi}
+
+# Fills empty volumes from a backup before the nodes start. Remove these values once the cluster is ready.
+restore:
+  url: ""
+  # The exact time of a restore point, as `martlet backup list` prints it.
+  time: ""
+  # Further arguments, such as --accept-loss.
+  arguments: []
+
 balancer:
   # Moves replicas to new brokers, and rebuilds those of a broker that stays dead.
   enabled: false

@@ -23,6 +23,12 @@
 {{- if and .Values.external.enabled (lt (len .Values.external.addresses) $brokers) -}}
   {{- fail "external.addresses needs a host:port for each broker." -}}
 {{- end -}}
+{{- if and .Values.restore.url (not .Values.restore.time) -}}
+  {{- fail "restore.url needs restore.time, so that all pods restore the same point. `martlet backup list` prints the times." -}}
+{{- end -}}
+{{- if and .Values.restore.url (eq .Values.restore.url .Values.backup.url) -}}
+  {{- fail "backup.url equals restore.url. Use a new location for the backup of the restored cluster." -}}
+{{- end -}}
 {{- /* Nodes with different static voters could elect two leaders. */ -}}
 {{- with lookup "v1" "ConfigMap" .Release.Namespace (include "martlet.name" .) -}}
   {{- if ne .data.quorum (include "martlet.quorum" $) -}}

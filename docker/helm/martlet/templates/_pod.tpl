@@ -41,8 +41,10 @@ topologySpreadConstraints:
       matchLabels:
         {{- toYaml $selector | nindent 8 }}
 {{- end }}
-{{- if $findsRack }}
+{{- if or $findsRack .Values.restore.url }}
 initContainers:
+{{- end }}
+{{- if $findsRack }}
   - name: find-rack
     {{- include "martlet.image" . | nindent 4 }}
     command: [bash, /mnt/config/find-rack]
@@ -55,6 +57,27 @@ initContainers:
       - {name: config, mountPath: /mnt/config, readOnly: true}
       - {name: runtime, mountPath: /mnt/runtime}
       - {name: account, mountPath: /mnt/account, readOnly: true}
+{{- end }}
+{{- if .Values.restore.url }}
+  {{- /* A restore can take hours, so it runs in an init container, which has no probes. */}}
+  - name: restore
+    {{- include "martlet.image" . | nindent 4 }}
+    {{- $brokers := until (int .Values.replicas) | join "," }}
+    {{- $arguments := list "--from" .Values.restore.url "--time" .Values.restore.time "--brokers" $brokers }}
+    {{- if .Values.backup.keySecretName }}{{ $arguments = append $arguments "--key-file=/mnt/backup-key/key" }}{{ end }}
+    command: {{ concat (list "bash" "/mnt/config/start" "restore") $arguments .Values.restore.arguments | toStrings | toJson }}
+    env:
+      {{- include "martlet.nodeEnvironment" (dict "root" . "pool" $pool) | nindent 6 }}
+      {{- with .Values.backup.env }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
+    resources:
+      {{- toYaml $pool.resources | nindent 6 }}
+    volumeMounts:
+      {{- include "martlet.nodeMounts" . | nindent 6 }}
+      {{- if .Values.backup.keySecretName }}
+      - {name: backup-key, mountPath: /mnt/backup-key, readOnly: true}
+      {{- end }}
 {{- end }}
 containers:
   {{- include "martlet.container" (dict "root" . "pool" $pool) | nindent 2 }}
@@ -70,6 +93,9 @@ volumes:
   {{- end }}
   {{- if .Values.sasl.enabled }}
   - {name: sasl, secret: {secretName: {{ .Values.sasl.secretName | quote }}}}
+  {{- end }}
+  {{- if and .Values.restore.url .Values.backup.keySecretName }}
+  - {name: backup-key, secret: {secretName: {{ .Values.backup.keySecretName | quote }}}}
   {{- end }}
   {{- if $findsRack }}
   {{- /* Only the init container receives the service account's token. */}}
@@ -100,22 +126,7 @@ securityContext:
   {{- include "martlet.image" . | nindent 2 }}
   command: [bash, /mnt/config/start]
   env:
-    - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
-    - {name: POD_DOMAIN, value: {{ include "martlet.podDomain" . | quote }}}
-    - {name: CLUSTER_ID, value: {{ include "martlet.clusterId" . | quote }}}
-    - {name: FIRST_NODE_ID, value: {{ $pool.firstNodeId | quote }}}
-    - {name: IS_BROKER, value: {{ $pool.isBroker | quote }}}
-    - {name: CONTROLLER_COUNT, value: {{ $pool.controllerCount | quote }}}
-    {{- if and .Values.external.enabled $pool.isBroker }}
-    - {name: EXTERNAL_ADDRESSES, value: {{ join "," .Values.external.addresses | quote }}}
-    {{- end }}
-    {{- if .Values.sasl.enabled }}
-    - {name: SASL_MECHANISM, value: {{ .Values.sasl.mechanism | quote }}}
-    - {name: SASL_NODE_USER, value: {{ .Values.sasl.nodeUser | quote }}}
-    {{- end }}
-    {{- with .Values.extraEnv }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "martlet.nodeEnvironment" (dict "root" . "pool" $pool) | nindent 4 }}
   ports:
     - {name: http, containerPort: 9644}
     - {name: metrics, containerPort: 9404}
@@ -139,17 +150,44 @@ securityContext:
   resources:
     {{- toYaml $pool.resources | nindent 4 }}
   volumeMounts:
-    - {name: data, mountPath: /var/lib/kafka/data}
-    - {name: config, mountPath: /mnt/config, readOnly: true}
-    - {name: runtime, mountPath: /mnt/runtime}
-    {{- if .Values.tls.enabled }}
-    - {name: tls, mountPath: /mnt/tls, readOnly: true}
-    {{- end }}
-    {{- if .Values.sasl.enabled }}
-    - {name: sasl, mountPath: /mnt/sasl, readOnly: true}
-    {{- end }}
-    {{- with .Values.extraVolumeMounts }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+    {{- include "martlet.nodeMounts" . | nindent 4 }}
+{{- end }}
+{{- end }}
+
+{{/* The environment of files/start. The argument has `root` and `pool`. */}}
+{{- define "martlet.nodeEnvironment" -}}
+{{- $pool := .pool -}}
+{{- with .root -}}
+- {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+- {name: POD_DOMAIN, value: {{ include "martlet.podDomain" . | quote }}}
+- {name: CLUSTER_ID, value: {{ include "martlet.clusterId" . | quote }}}
+- {name: FIRST_NODE_ID, value: {{ $pool.firstNodeId | quote }}}
+- {name: IS_BROKER, value: {{ $pool.isBroker | quote }}}
+- {name: CONTROLLER_COUNT, value: {{ $pool.controllerCount | quote }}}
+{{- if and .Values.external.enabled $pool.isBroker }}
+- {name: EXTERNAL_ADDRESSES, value: {{ join "," .Values.external.addresses | quote }}}
+{{- end }}
+{{- if .Values.sasl.enabled }}
+- {name: SASL_MECHANISM, value: {{ .Values.sasl.mechanism | quote }}}
+- {name: SASL_NODE_USER, value: {{ .Values.sasl.nodeUser | quote }}}
+{{- end }}
+{{- with .Values.extraEnv }}
+{{- toYaml . | nindent 0 }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "martlet.nodeMounts" -}}
+- {name: data, mountPath: /var/lib/kafka/data}
+- {name: config, mountPath: /mnt/config, readOnly: true}
+- {name: runtime, mountPath: /mnt/runtime}
+{{- if .Values.tls.enabled }}
+- {name: tls, mountPath: /mnt/tls, readOnly: true}
+{{- end }}
+{{- if .Values.sasl.enabled }}
+- {name: sasl, mountPath: /mnt/sasl, readOnly: true}
+{{- end }}
+{{- with .Values.extraVolumeMounts }}
+{{- toYaml . | nindent 0 }}
 {{- end }}
 {{- end }}
