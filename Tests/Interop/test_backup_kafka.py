@@ -6,6 +6,7 @@ import os
 import threading
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
 
 import distribution
 from mixed_cluster import KAFKA, MARTLET, InteropTest, MixedCluster
@@ -71,12 +72,28 @@ class BackupAndRestore(BackupTestCase, InteropTest):
     def test_kafka_continues_from_a_backup_of_martlet(self):
         self.move(self.own(MixedCluster(1)).start(MARTLET), KAFKA, KAFKA)
 
+    def test_a_topic_that_is_restored_into_kafka_has_translated_group_offsets(self):
+        cluster = self.own(MixedCluster(1)).start(KAFKA)
+        cluster.create_topic("orders", 1)
+        produce(cluster, "orders", [{"value": f"order-{number}"} for number in range(5)])
+        consumer = Consumer(client_settings(cluster, group_id="billing"))
+        self.until("the group coordinator", lambda: is_coordinator_ready(consumer))
+        consumer.commit(offsets=[TopicPartition("orders", 0, 3)], asynchronous=False)
+        consumer.close()
+        client = AdminClient(client_settings(cluster))
+        for result in client.delete_records([TopicPartition("orders", 0, 2)]).values():
+            result.result(LIMIT)
+        self.back_up(cluster)
+        arguments = ["--from", self.url, "--bootstrap-server", cluster.bootstrap, "--topic", "orders", "--as", "copy"]
+        self.assertIn("The group billing continues in copy-0 at 1.", self.tool("restore", *arguments).stdout)
+        self.assertEqual(read(cluster, "copy")[1], (1, None, b"order-3"))
+
     @needs_kafka3
     def test_martlet_continues_from_a_backup_of_a_zookeeper_cluster_with_its_configs_acls_and_quotas(self):
         allow = {"allow.everyone.if.no.acl.found": "true"}
         source = self.own(ZooKeeperCluster(authorizer_class_name="kafka.security.authorizer.AclAuthorizer", **allow))
         source.start().create_topic("prices", 1, cleanup_policy="compact")
-        source.tool("acls", "--add", "--allow-principal=User:ada", "--operation=Read", "--topic=secret")
+        source.tool("acls", "--add", "--allow-principal=User:ada", "--operation=Write", "--transactional-id=secret")
         source.tool(
             "configs", "--alter", "--entity-type=clients", "--entity-name=c", "--add-config=producer_byte_rate=12345"
         )

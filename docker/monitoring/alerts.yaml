@@ -209,6 +209,26 @@ groups:
         annotations:
           summary: "The newest restore point of {{ $labels.instance }} is {{ $value | humanizeDuration }} old."
           description: "The log event `backupDelayed` of `martlet backup run` names the cause."
+      - alert: MartletBackupUnverified
+        expr: martlet_backup_verified_point_age_seconds > 900
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The newest verified restore point of {{ $labels.instance }} is {{ $value | humanizeDuration }} old."
+          description: "The log events `backupDamaged` and `backupDelayed` of `martlet backup run` name the cause."
+      - alert: MartletBackupDamaged
+        expr: martlet_backup_damaged > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "An object of the backup {{ $labels.instance }} is missing or corrupt."
+          description: "The backup is making a new full copy. Find out what has changed the object, such as a lifecycle rule."
+      - alert: MartletBackupUnreadPartitions
+        expr: martlet_backup_unread_partitions > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup {{ $labels.instance }} cannot read {{ $value }} partitions."
+          description: "The log event `backupIncomplete` names the partitions, and `backupDelayed` names the cause."
       - alert: MartletBackupMissedRecords
         expr: increase(martlet_backup_missed_offsets_total[1h]) > 0
         labels: {severity: warning}

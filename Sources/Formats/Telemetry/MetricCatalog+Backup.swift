@@ -3,6 +3,17 @@ extension MetricCatalog {
         "martlet_backup_restore_point_age_seconds", .gauge,
         "Age of the newest restore point of `martlet backup run`. Before its first point, the time since its start."
     )
+    public static let backupVerifiedPointAge = MetricDefinition(
+        "martlet_backup_verified_point_age_seconds", .gauge,
+        "Age of the newest restore point whose objects were read back intact. Without such a point, the time since "
+            + "the start of the backup.")
+    public static let backupDamaged = MetricDefinition(
+        "martlet_backup_damaged", .gauge,
+        "1 from the discovery of a missing or corrupt object until a new full copy has a verified restore point."
+    )
+    public static let backupUnreadPartitions = MetricDefinition(
+        "martlet_backup_unread_partitions", .gauge,
+        "Partitions that the backup could not read for its newest restore point.")
     public static let backupStoredBytes = MetricDefinition(
         "martlet_backup_stored_bytes_total", .counter,
         "Bytes that the backup has written to the store.")
@@ -21,7 +32,8 @@ extension MetricCatalog {
     )
 
     static let backupTable: [MetricDefinition] = [
-        backupPointAge, backupStoredBytes, backupStoredObjects, backupRetries, backupMissedOffsets,
+        backupPointAge, backupVerifiedPointAge, backupDamaged, backupUnreadPartitions,
+        backupStoredBytes, backupStoredObjects, backupRetries, backupMissedOffsets,
         backupOmissions,
     ]
 }

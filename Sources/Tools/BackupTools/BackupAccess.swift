@@ -23,7 +23,8 @@ package struct BackupAccess: Sendable {
     )
     package static let acceptLossFlag = Flag(
         "accept-loss", .value("regex"),
-        "Restore although the topics that match lack records that an earlier point has.")
+        "Accept that the topics that match lack records, because the records were lost in the cluster, "
+            + "could not be read, or are in a damaged object.")
 
     /// The number of 16 MiB S3 parts in a full backup object, which is slightly larger than 32 MiB.
     private static let partsPerObject = 3
@@ -99,16 +100,79 @@ package struct BackupAccess: Sendable {
         return try await perform { $0.findPoint(at: time, then: $1) }
     }
 
-    /// Passes consecutive objects of a chain to `body`, with the chunks that `filter` selects.
-    func forEachObject(
-        _ sequences: Range<Int64>, of chain: ChainListing,
-        chunks filter: @escaping BackupLocation.ChunkFilter = { _ in false },
-        _ body: (LoadedObject) async throws(ToolFailure) -> Void
-    ) async throws(ToolFailure) {
-        let scan = LoopBound(
-            ObjectScan(sequences, of: chain, in: location, chunks: filter), on: location.loop)
-        while let object = try await perform({ _, then in scan.take().next(then: then) }) {
+    /// Passes the objects of a restore to `body`, and returns the offsets that damaged objects have lost.
+    ///
+    /// - Parameter readsChunks: Whether to read the selected chunks. Otherwise only missing objects and corrupt
+    ///   manifests are noticed.
+    @discardableResult
+    func read(
+        _ selection: RestoreSelection, in sequences: Range<Int64>, of chain: ChainListing,
+        readsChunks: Bool = true,
+        _ body: (ScannedObject) async throws(ToolFailure) -> Void = { _ in }
+    ) async throws(ToolFailure) -> [LostRange] {
+        let scan = ObjectScan(sequences, of: chain, in: location, selection: selection) {
+            readsChunks && selection.needs($0)
+        }
+        scan.acceptsLoss = { _ in true }
+        let bound = LoopBound(scan, on: location.loop)
+        var lost: [LostRange] = []
+        while let object = try await perform({ _, then in bound.take().next(then: then) }) {
+            for case .lost(let range) in object.parts { lost.append(range) }
             try await body(object)
+        }
+        return lost
+    }
+
+    /// Returns the verdict on a restore of the whole point. If objects are missing, this method reads all manifests to
+    /// find the offsets that these objects had.
+    ///
+    /// - Parameter readsChunks: Whether to read all records, so that the verdict also covers corrupt objects.
+    func verdict(on source: LocatedPoint, readsChunks: Bool = false) async throws(ToolFailure)
+        -> RestoreVerdict
+    {
+        var verdict = RestoreVerdict(source.point)
+        let missing = source.chain.missingObject?.sequence ?? .max
+        guard readsChunks || source.sequences.contains(missing) else { return verdict }
+        verdict.lostRanges = try await read(
+            RestoreSelection(source.point.partitions, of: source.point), in: source.sequences,
+            of: source.chain, readsChunks: readsChunks)
+        return verdict
+    }
+
+    /// Throws unless `--accept-loss` matches every topic that lacks records.
+    ///
+    /// - Parameter outcome: The beginning of the error's sentence, such as "Nothing was restored".
+    func requireAcceptance(
+        of verdict: RestoreVerdict, _ arguments: Arguments, outcome: String = "Nothing was restored"
+    ) async throws(ToolFailure) {
+        // The unlisted losses have an empty topic name, which the pattern `.*` matches.
+        let names = verdict.topicsWithLosses
+        let rejected = Set(names).subtracting(try Self.accepted(among: names, arguments))
+        guard !rejected.isEmpty else { return }
+        var cause = ""
+        if let lost = verdict.lostRanges.first(where: { rejected.contains($0.partition.topic) }) {
+            cause = " \(try await explanation(of: lost.damage))"
+        }
+        let list = rejected.sorted().map { $0.isEmpty ? "unlisted topics" : $0.text }
+        let pattern = names.contains("") ? ".*" : names.joined(separator: "|")
+        throw .failed(
+            "\(outcome), because this point lacks records of \(list.joined(separator: ", ")).\(cause) "
+                + "Pass an earlier --time, or accept the loss with --accept-loss '\(pattern)'.")
+    }
+
+    /// Returns the topics that match `--accept-loss`.
+    static func accepted(among topics: [Identifier], _ arguments: Arguments) throws(ToolFailure)
+        -> Set<Identifier>
+    {
+        guard let text = arguments.value(acceptLossFlag.name) else { return [] }
+        let pattern = try TopicPattern(text)
+        return Set(topics.filter { pattern.matches($0.text) })
+    }
+
+    /// Returns the error for a damaged object, with the nearest restore point before that object.
+    func explanation(of damage: ObjectDamage) async throws(ToolFailure) -> BackupError {
+        try await perform { location, then in
+            location.explain(damage.error, at: damage.object) { then(.success($0)) }
         }
     }
 }

@@ -9,30 +9,46 @@ package import ToolKit
 package enum BackupCommand: Tool {
     package static let name = "backup"
     package static let summary =
-        "Back up a running cluster continuously, or list or verify a backup."
-    package static let synopsis = "(run | list | verify)"
+        "Back up a running cluster continuously, or list, verify or test a backup."
+    package static let synopsis = "(run | list | verify | drill)"
     package static let scripts: [String] = []
     package static let maxPositionals = 1
     package static let handlesInterrupts = true
     package static let helpExitCode = ExitCode.success
     package static let flags =
-        BackupRun.flags.map { $0.restricted(to: "run") } + [
+        clientFlags + BackupRun.flags.map { $0.restricted(to: "run") } + [
             Flag(
                 "from", .value("url"),
-                "The backup to list or verify: s3://bucket/prefix or file:///path."),
-            BackupAccess.keyFlag, Flag.json(with: "list"),
+                "The backup to list, verify or test: s3://bucket/prefix or file:///path."),
+            BackupAccess.keyFlag, BackupAccess.acceptLossFlag,
+            BackupAccess.timeFlag.restricted(to: "drill"), Flag.json(with: "list"),
         ]
+    private static let clientFlags = [Flag.bootstrapServer, Flag.commandConfig]
+    /// The beginning of the error with which `list` and `verify` report the verdict of a restore.
+    private static let verdictOutcome = "A restore of the newest point would stop"
 
     package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         switch arguments.positionals.first {
-        case "run": return try await BackupRun.run(arguments, on: host)
+        case "run":
+            try reject([BackupAccess.acceptLossFlag], arguments)
+            return try await BackupRun.run(arguments, on: host)
         case "list":
-            return try await list(open(arguments, host), isJSON: arguments.isJSON, host.output)
-        case "verify": return try await verify(open(arguments, host), host.output)
+            try reject(clientFlags, arguments)
+            return try await list(open(arguments, host), arguments, host.output)
+        case "verify":
+            try reject(clientFlags, arguments)
+            return try await verify(open(arguments, host), arguments, host.output)
+        case "drill":
+            return try await RestoreDrill(open(arguments, host), arguments, on: host).run()
         case let other: throw invalidSubcommand(other)
         }
+    }
+
+    private static func reject(_ flags: [Flag], _ arguments: Arguments) throws(ToolFailure) {
+        guard let flag = flags.first(where: { arguments.has($0.name) }) else { return }
+        throw .usage("Option --\(flag.name) cannot be used with \(arguments.positionals[0]).")
     }
 
     private static func open(_ arguments: Arguments, _ host: ToolContext) throws(ToolFailure)
@@ -54,10 +70,11 @@ package enum BackupCommand: Tool {
     // MARK: list
 
     private static func list(
-        _ backup: BackupAccess, isJSON: Bool, _ output: ToolOutput
+        _ backup: BackupAccess, _ arguments: Arguments, _ output: ToolOutput
     ) async throws(ToolFailure) -> Int32 {
         var found: [(chain: ChainListing, head: ObjectManifest)] = []
         var damages: [String] = []
+        var damagedChain: Int64 = -1
         for chain in try await chains(of: backup) {
             let (head, damage): (ObjectManifest?, BackupError?) = try await backup.perform {
                 location, then in
@@ -66,6 +83,10 @@ package enum BackupCommand: Tool {
             if let damage, !damage.isUnreadableObject { throw .failed(damage.description) }
             if let damage {
                 damages.append("\(damage) Later points of its chain cannot be restored.")
+                damagedChain = chain.number
+            } else if let missing = chain.missingObject {
+                damages.append(
+                    "\(BackupError.missing(missing)) `martlet backup verify` names its topics.")
             }
             if let head, head.pointCount > 0 { found.append((chain, head)) }
         }
@@ -74,28 +95,31 @@ package enum BackupCommand: Tool {
             let cause = damages.isEmpty ? ". Its first copy is incomplete." : " that can be read."
             throw .failed("\(backup.location.url) has no restore point\(cause)")
         }
-        let point = try await backup.perform {
+        let source = try await backup.perform {
             $0.loadPoint(head.newestPointSequence, of: chain, then: $1)
-        }.point
-        if isJSON {
-            output.json(json(found, newest: point))
-        } else {
-            for line in lines(found, newest: point) { output.line(line) }
         }
-        return damages.isEmpty ? ExitCode.success : ExitCode.failure
+        let verdict = try await backup.verdict(on: source)
+        if arguments.isJSON {
+            output.json(json(found, newest: source.point, verdict))
+        } else {
+            for line in lines(found, newest: source.point) + verdict.lines { output.line(line) }
+        }
+        try await backup.requireAcceptance(of: verdict, arguments, outcome: verdictOutcome)
+        // The newest point may be in an unreadable object at the end of this chain or of a later chain.
+        return damagedChain < chain.number ? ExitCode.success : ExitCode.failure
     }
 
     private static func json(
-        _ chains: [(chain: ChainListing, head: ObjectManifest)], newest: RestorePoint
+        _ chains: [(chain: ChainListing, head: ObjectManifest)], newest: RestorePoint,
+        _ verdict: RestoreVerdict
     ) -> JSONValue {
         let entries = chains.map { chain, head -> JSONValue in
             [
                 "chain": chain.number, "from": head.firstPointTime.iso8601,
                 "to": head.newestPointTime.iso8601, "points": head.pointCount,
-                "objects": chain.sizes.count, "bytes": chain.sizes.reduce(0, +) as Int64,
+                "objects": chain.sizes.count, "bytes": chain.totalSize,
             ]
         }
-        let verdict = RestoreVerdict(newest)
         let contents = verdict.topics.map { topic -> JSONValue in
             [
                 "topic": topic.name.text, "partitions": topic.partitionCount,
@@ -103,13 +127,26 @@ package enum BackupCommand: Tool {
             ]
         }
         let losses: [JSONValue] = verdict.losses.map(\.json)
+        let unread = verdict.unreadPartitions.map { partition, unread -> JSONValue in
+            let time: String? = unread.lastReadTime == .none ? nil : unread.lastReadTime.iso8601
+            return [
+                "topic": partition.topic.text, "partition": partition.partition, "lastRead": time,
+            ]
+        }
+        let damaged = verdict.lostRanges.map { lost -> JSONValue in
+            [
+                "object": lost.damage.object.description, "topic": lost.partition.topic.text,
+                "partition": lost.partition.partition, "from": lost.offsets.lowerBound.rawValue,
+                "to": lost.offsets.upperBound.rawValue - 1,
+            ]
+        }
         let timeline: [JSONValue] = newest.state.timeline.events.map(\.json)
         return [
             "clusterId": newest.manifest.clusterID, "chains": entries,
             "newest": newest.time.iso8601,
             "topics": newest.topicCount, "partitions": newest.partitions.count,
             "groups": newest.groupCount, "omissions": verdict.warnings, "contents": contents,
-            "losses": losses, "timeline": timeline,
+            "losses": losses, "unread": unread, "damaged": damaged, "timeline": timeline,
         ]
     }
 
@@ -119,78 +156,92 @@ package enum BackupCommand: Tool {
         let rows = chains.map { chain, head in
             [
                 String(chain.number), head.firstPointTime.iso8601, head.newestPointTime.iso8601,
-                String(head.pointCount), TextFormatting.size(chain.sizes.reduce(0, +)),
+                String(head.pointCount), TextFormatting.size(chain.totalSize),
             ]
         }
         var lines = ["Backup of cluster \(newest.manifest.clusterID)"]
         lines += TextTable.fitted([["CHAIN", "FROM", "TO", "POINTS", "SIZE"]] + rows)
         let events = newest.state.timeline.events
         if !events.isEmpty { lines += ["Timeline:"] + events.map { "  \($0.sentence)" } }
-        return lines + verdictLines(of: newest)
-    }
-
-    private static func verdictLines(of newest: RestorePoint) -> [String] {
-        let verdict = RestoreVerdict(newest)
-        let consent = "A restore of this point needs --\(BackupAccess.acceptLossFlag.name)."
-        return ["The newest point has \(newest.summary)."] + verdict.lines
-            + (verdict.losses.isEmpty ? [] : [consent])
+        return lines + ["The newest point has \(newest.summary)."]
     }
 
     // MARK: verify
 
-    private static func verify(_ backup: BackupAccess, _ output: ToolOutput)
+    private static func verify(_ backup: BackupAccess, _ arguments: Arguments, _ output: ToolOutput)
         async throws(ToolFailure) -> Int32
     {
-        var code = ExitCode.success
+        var damagedChains: Set<Int64> = []
         var newest: (chain: ChainListing, sequence: Int64)?
         for chain in try await chains(of: backup) {
             do throws(ToolFailure) {
-                if let head = try await verify(chain, of: backup, output), head.pointCount > 0 {
+                let report = try await verify(chain, of: backup, output)
+                if !report.damages.isEmpty { damagedChains.insert(chain.number) }
+                if let head = report.head, head.pointCount > 0 {
                     newest = (chain, head.newestPointSequence)
                 }
             } catch {
                 guard case .failed(let reason) = error else { throw error }
                 output.error("Chain \(chain.number): \(reason)")
-                code = ExitCode.failure
+                damagedChains.insert(chain.number)
+                newest = nil
             }
         }
-        guard code == ExitCode.success, let newest else { return code }
-        let found = try await backup.perform {
+        guard let newest else {
+            guard damagedChains.isEmpty else { return ExitCode.failure }
+            throw .failed(
+                "\(backup.location.url) has no restore point. Its first copy is incomplete.")
+        }
+        let source = try await backup.perform {
             $0.loadPoint(newest.sequence, of: newest.chain, then: $1)
         }
-        for line in verdictLines(of: found.point) { output.line(line) }
-        return code
+        let verdict = try await backup.verdict(
+            on: source, readsChunks: damagedChains.contains(newest.chain.number))
+        output.line("The newest point has \(source.point.summary).")
+        verdict.print(to: output)
+        try await backup.requireAcceptance(of: verdict, arguments, outcome: verdictOutcome)
+        return damagedChains.isEmpty ? ExitCode.success : ExitCode.failure
     }
 
-    /// Verifies a chain, and returns its last manifest.
+    /// Reads a chain, and prints the result.
     private static func verify(
         _ chain: ChainListing, of backup: BackupAccess, _ output: ToolOutput
-    ) async throws(ToolFailure) -> ObjectManifest? {
-        let total = chain.sizes.reduce(0, +)
-        let (coverage, head): (OffsetCoverage, ObjectManifest?) = try await backup.perform {
-            location, then in
-            var progress = ProgressIndicator(ofBytes: total, on: output)
+    ) async throws(ToolFailure) -> ChainReport {
+        let report: ChainReport = try await backup.perform { location, then in
+            var progress = ProgressIndicator(ofBytes: chain.totalSize, on: output)
             var bytes: Int64 = 0
-            location.verify(chain, before: Int64(chain.sizes.count)) { size in
+            location.verify(chain, before: chain.lastSequence + 1) { size in
                 bytes += size
                 progress.report(bytes: bytes, "chain \(chain.number)")
             } then: {
                 progress.clear()
-                then($0.map { ($0.coverage, $0.head) })
+                then($0)
             }
         }
-        if let missing = chain.missingObject {
-            let newest = head?.newestPointTime ?? .none
-            throw .failed(BackupError.missing(missing).naming(nearestPoint: newest).description)
-        }
-        for (partition, offsets) in coverage.missed {
+        for (partition, offsets) in report.coverage.missed {
             output.line(
                 "Warning: \(BackupSession.Notice.recordsMissed(partition, offsets).sentence)")
         }
+        for (index, damage) in report.damages.enumerated() {
+            let error = index == 0 ? try await backup.explanation(of: damage) : damage.error
+            output.error("Chain \(chain.number): \(error)\(damage.topicsSentence)")
+        }
+        guard report.damages.isEmpty else { return report }
         output.line(
-            "Chain \(chain.number) is intact: \(chain.sizes.count) objects, \(TextFormatting.size(total)), "
-                + "\(coverage.batchCount) batches, \(head?.pointCount ?? 0) restore points.")
-        return head
+            "Chain \(chain.number) is intact: \(chain.sizes.count) objects, \(TextFormatting.size(chain.totalSize)), "
+                + "\(report.coverage.batchCount) batches, \(report.head?.pointCount ?? 0) restore points."
+        )
+        return report
+    }
+}
+
+extension ObjectDamage {
+    /// A sentence that names the affected topics, with a leading space. Empty if these topics are unknown.
+    fileprivate var topicsSentence: String {
+        guard let topics else { return "" }
+        return topics.isEmpty
+            ? " The object had no records."
+            : " The damage affects records of \(topics.joined(separator: ", "))."
     }
 }
 

@@ -16,6 +16,12 @@ final class BackupMonitor: Sendable {
         var ageOrigin = SystemClock.monotonic()
         var partitionCount = 0
         var omissions: [String] = []
+        /// The partitions that could not be read for the newest restore point.
+        var unread: [TopicPartition] = []
+        /// The time of the newest point whose objects have been read back, and that time on the monotonic clock.
+        var verified: (time: Timestamp?, ageOrigin: Instant) = (nil, SystemClock.monotonic())
+        /// The newest damaged chain and the description of its damage, until a later chain has a verified point.
+        var damage: (chain: Int64, description: String)?
         /// The last failure since the newest restore point.
         var problem: String?
         var storedBytes: Int64 = 0
@@ -24,13 +30,26 @@ final class BackupMonitor: Sendable {
         var missedOffsets: Int64 = 0
         /// The time of the last log line about a restore point.
         var pointLogTime: Timestamp?
+
+        var unreadSentence: String? {
+            guard !unread.isEmpty else { return nil }
+            let names = unread.prefix(namedPartitionsMax).map(\.description).joined(separator: ", ")
+            let more =
+                unread.count > namedPartitionsMax
+                ? " and \(unread.count - namedPartitionsMax) more" : ""
+            return
+                "The newest restore point lacks the new records of \(names)\(more), because the backup "
+                + "cannot read them. The log event `backupDelayed` names the cause."
+        }
     }
 
     /// The minimum time between two log lines about restore points. The first point after a failure is always logged.
     private static let pointLogInterval = Duration.minutes(10)
+    private static let namedPartitionsMax = 10
 
     private let url: String
     private let interval: Duration
+    private let startTime = SystemClock.monotonic()
     private let state = Mutex(State())
     private let log = Logging(
         clock: { SystemClock.wall() }, sink: { HostProcess.writeError($0 + "\n") }
@@ -44,6 +63,40 @@ final class BackupMonitor: Sendable {
 
     var newestPointTime: Timestamp? { state.withLock { $0.newestPointTime } }
 
+    /// A message for the user if the newest restore point has left partitions out.
+    var unreadPartitionsSentence: String? { state.withLock { $0.unreadSentence } }
+
+    /// Returns the reading of the monotonic clock at a past time of the wall clock.
+    private static func ageOrigin(of time: Timestamp) -> Instant {
+        SystemClock.monotonic() - max(.zero, SystemClock.wall() - time)
+    }
+
+    private func receive(omissions: [String], _ state: inout State) {
+        for omission in omissions where !state.omissions.contains(omission) {
+            log.warn("backupIncomplete", ["cause": omission])
+        }
+        state.omissions = omissions
+    }
+
+    private func receivePoint(
+        at time: Timestamp, _ partitionCount: Int, unread: [TopicPartition], _ state: inout State
+    ) {
+        let hasChanged = unread != state.unread
+        (state.partitionCount, state.unread) = (partitionCount, unread)
+        if hasChanged, let sentence = state.unreadSentence {
+            log.warn("backupIncomplete", ["cause": sentence])
+        }
+        let isDue = state.pointLogTime.map { time - $0 >= Self.pointLogInterval } ?? true
+        if isDue || unread.isEmpty && state.problem != nil {
+            log.info("restorePointWritten", ["time": time.iso8601, "partitions": partitionCount])
+            state.pointLogTime = time
+        }
+        let origin = Self.ageOrigin(of: time)
+        state.ageOrigin = state.newestPointTime == nil ? origin : max(origin, state.ageOrigin)
+        state.newestPointTime = max(time, state.newestPointTime ?? time)
+        if unread.isEmpty { state.problem = nil }
+    }
+
     func receive(_ event: BackupEvent) {
         state.withLock { state in
             switch event {
@@ -51,23 +104,29 @@ final class BackupMonitor: Sendable {
                 state.storedBytes += Int64(size)
                 state.storedObjects += 1
             case .restorePoint(let time, let partitionCount, let omissions):
-                for omission in omissions where !state.omissions.contains(omission) {
-                    log.warn("backupIncomplete", ["cause": omission])
+                receive(omissions: omissions, &state)
+                receivePoint(at: time, partitionCount, unread: [], &state)
+            case .partialPoint(let time, let partitionCount, let omissions, let unread):
+                receive(omissions: omissions, &state)
+                receivePoint(at: time, partitionCount, unread: unread, &state)
+            case .omissions(let omissions): receive(omissions: omissions, &state)
+            case .verified(let time, let chain):
+                if let damaged = state.damage?.chain, damaged < chain {
+                    log.info("backupHealed", ["chain": chain, "time": time.iso8601])
+                    state.damage = nil
                 }
-                let isDue = state.pointLogTime.map { time - $0 >= Self.pointLogInterval } ?? true
-                if isDue || state.problem != nil {
-                    log.info(
-                        "restorePointWritten", ["time": time.iso8601, "partitions": partitionCount])
-                    state.pointLogTime = time
+                if time > state.verified.time ?? .none {
+                    state.verified = (time, Self.ageOrigin(of: time))
                 }
-                let age = max(.zero, SystemClock.wall() - time)
-                let origin = SystemClock.monotonic() - age
-                state.ageOrigin =
-                    state.newestPointTime == nil ? origin : max(origin, state.ageOrigin)
-                state.newestPointTime = max(time, state.newestPointTime ?? time)
-                (state.partitionCount, state.omissions, state.problem) = (
-                    partitionCount, omissions, nil
-                )
+            case .damaged(let error, let chain, let intactPoint):
+                let description =
+                    "\(error) Later restore points of chain \(chain) may lack records, so the backup makes a "
+                    + "new full copy. `martlet backup verify` names the affected topics."
+                log.error("backupDamaged", ["cause": description])
+                state.damage = (chain, description)
+                state.verified =
+                    intactPoint == .none
+                    ? (nil, startTime) : (intactPoint, Self.ageOrigin(of: intactPoint))
             case .notice(let notice):
                 if case .recordsMissed(_, let offsets) = notice {
                     state.missedOffsets &+= offsets.upperBound - offsets.lowerBound
@@ -89,10 +148,14 @@ final class BackupMonitor: Sendable {
     func response(to request: HTTPRequest) -> HTTPResponse {
         let state = state.withLock { $0 }
         let ageMs = (SystemClock.monotonic() - state.ageOrigin).inMilliseconds
+        let verifiedAgeMs = (SystemClock.monotonic() - state.verified.ageOrigin).inMilliseconds
         switch request.segments {
         case ["metrics"]:
             let samples = [
                 MetricSample(MetricCatalog.backupPointAge, [], ageMs / 1_000),
+                MetricSample(MetricCatalog.backupVerifiedPointAge, [], verifiedAgeMs / 1_000),
+                MetricSample(MetricCatalog.backupDamaged, [], Int64(state.damage == nil ? 0 : 1)),
+                MetricSample(MetricCatalog.backupUnreadPartitions, [], Int64(state.unread.count)),
                 MetricSample(MetricCatalog.backupStoredBytes, [], state.storedBytes),
                 MetricSample(MetricCatalog.backupStoredObjects, [], state.storedObjects),
                 MetricSample(MetricCatalog.backupRetries, [], state.retries),
@@ -104,10 +167,15 @@ final class BackupMonitor: Sendable {
                 headers: [HTTPHeaderField("Content-Type", PrometheusEncoder.contentType)],
                 body: .bytes(PrometheusEncoder.render(samples)))
         case ["status"]:
+            let problem: String? = state.damage?.description ?? state.problem
+            let omissions: [String] =
+                [state.damage?.description, state.unreadSentence].compactMap { $0 }
+                + state.omissions
             let status: JSONValue = [
                 "location": url, "newestPoint": state.newestPointTime?.rawValue, "ageMs": ageMs,
                 "intervalMs": interval.inMilliseconds, "partitions": state.partitionCount,
-                "problem": state.problem, "omissions": state.omissions,
+                "verifiedPoint": state.verified.time?.rawValue, "verifiedAgeMs": verifiedAgeMs,
+                "problem": problem, "omissions": omissions,
             ]
             return HTTPResponse(status: 200, text: status.text(), contentType: "application/json")
         default: return HTTPResponse(status: 404, text: "The backup serves /metrics and /status.\n")

@@ -12,7 +12,6 @@ internal import ToolKit
 /// `martlet backup run`: the process that runs a `BackupService`.
 enum BackupRun {
     static let flags = [
-        Flag.bootstrapServer, Flag.commandConfig,
         Flag(
             "to", .value("url"), "The location of the backup: s3://bucket/prefix or file:///path."),
         Flag("once", "Stop after one restore point."),
@@ -60,6 +59,7 @@ enum BackupRun {
             return ExitCode.interrupted
         }
         host.output.line("The backup has a restore point at \(time.iso8601).")
+        if let problem = monitor.unreadPartitionsSentence { throw .failed(problem) }
         return ExitCode.success
     }
 

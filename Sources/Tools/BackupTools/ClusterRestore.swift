@@ -1,5 +1,6 @@
 internal import BackupCore
 internal import BackupRuntime
+internal import Bytes
 internal import ClientRuntime
 internal import Configuration
 internal import InternalRecords
@@ -15,7 +16,10 @@ package struct ClusterRestore: Sendable {
     private let backup: BackupAccess
     private let source: LocatedPoint
     private let plan: RestorePlan
+    private let arguments: Arguments
     private let host: ToolContext
+    /// The cluster ID that the user has chosen, or nil to use the ID of the plan.
+    package var chosenClusterID: String?
 
     /// Finds the restore point that `arguments` select, prints its verdict, and plans the new cluster. Throws if the
     /// point has a loss that `arguments` do not accept.
@@ -23,7 +27,7 @@ package struct ClusterRestore: Sendable {
         url: String, brokers: Set<BrokerID>, replicationFactor: Int? = nil, _ arguments: Arguments,
         on host: ToolContext
     ) async throws(ToolFailure) {
-        self.host = host
+        (self.arguments, self.host) = (arguments, host)
         backup = try BackupAccess(url: url, arguments, on: host)
         source = try await backup.findPoint(arguments)
         do {
@@ -41,11 +45,27 @@ package struct ClusterRestore: Sendable {
                 "Warning: The unknown config \(config.name) of \(config.resourceName) is not restored."
             )
         }
-        try RestoreVerdict(point).printAndRequireAcceptance(arguments, host.output)
+        let verdict = try await backup.verdict(on: source)
+        verdict.print(to: host.output)
+        try await backup.requireAcceptance(of: verdict, arguments)
     }
 
-    /// The ID of the new cluster, unless the user chooses an ID.
-    package var clusterID: String { plan.clusterID }
+    /// The ID of the new cluster.
+    package var clusterID: String { chosenClusterID ?? plan.clusterID }
+
+    /// Whether the cluster ID is independent of the plan, and thus does not keep nodes of different plans apart.
+    var hasChosenClusterID: Bool { clusterID != plan.clusterID }
+
+    /// The first records of the new cluster's metadata log.
+    private var metadataRecords: [MetadataRecord] {
+        let records = plan.metadataRecords().filter {
+            if case .config(let config) = $0 { config.isSupported } else { true }
+        }
+        let identity = ConfigRecord(
+            resourceType: ConfigRecord.brokerResource, resourceName: "",
+            name: RestoreSettings.planName, value: "\(time.iso8601)/\(plan.clusterID)")
+        return hasChosenClusterID ? records + [.config(identity)] : records
+    }
 
     package var time: Timestamp { source.point.time }
 
@@ -74,10 +94,14 @@ package struct ClusterRestore: Sendable {
         let (total, partitionCount) = (
             source.size(of: restore.sequences), restore.partitions.count { $0.source != nil }
         )
-        let bound = LoopBound(restore, on: backup.runtime.loop)
-        let records = plan.metadataRecords().filter {
-            if case .config(let config) = $0 { config.isSupported } else { true }
+        let accepted = try BackupAccess.accepted(
+            among: restore.partitions.map(\.name.topic), arguments)
+        restore.acceptsLoss = { [output = host.output] lost in
+            guard accepted.contains(lost.partition.topic) else { return false }
+            output.line("Warning: \(lost.sentence) The restore continues without them.")
+            return true
         }
+        let (bound, records) = (LoopBound(restore, on: backup.runtime.loop), metadataRecords)
         let node = "node \(formatter.nodeID.rawValue)"
         try await backup.perform { [host, runtime = backup.runtime] _, then in
             var progress = ProgressIndicator(ofBytes: total, on: host.output)
@@ -110,14 +134,17 @@ package struct ClusterRestore: Sendable {
         async throws(ToolFailure)
     {
         let restore = try prepare(formatter, logDirectories)
-        let isNeeded = restore.neededChunks
         var sizes: [LogID: Int64] = [:]
-        try await backup.forEachObject(restore.sequences, of: source.chain, chunks: isNeeded) {
-            object in
-            for chunk in object.manifest.chunks where isNeeded(chunk) {
-                sizes[chunk.log, default: 0] += Int64(chunk.size)
+        var verdict = RestoreVerdict(source.point)
+        verdict.lostRanges = try await backup.read(
+            restore.selection, in: restore.sequences, of: source.chain
+        ) { object in
+            for case .records(let chunk) in object.parts {
+                sizes[chunk.log, default: 0] += Int64(chunk.batches.count)
             }
         }
+        for lost in verdict.lostRanges { host.output.line("Warning: \(lost.sentence)") }
+        try await backup.requireAcceptance(of: verdict, arguments)
         var rows = [["PARTITION", "REPLICAS", "START", "END", "SIZE"]]
         var needed: [String: Int64] = [:]
         for partition in restore.partitions {

@@ -4,10 +4,10 @@ internal import StorageTools
 internal import TextFormats
 package import ToolKit
 
-/// `martlet restore`: fills a node's directories from a backup, or restores one topic into a running cluster.
+/// `martlet restore`: fills a node's directories from a backup, or restores topics into a running cluster.
 package enum RestoreCommand: Tool {
     package static let name = "restore"
-    package static let summary = "Restore a node of a new cluster, or one topic, from a backup."
+    package static let summary = "Restore a node of a new cluster, or single topics, from a backup."
     package static let scripts: [String] = []
     package static let helpExitCode = ExitCode.success
     private static let nodeFlags =
@@ -36,7 +36,10 @@ package enum RestoreCommand: Tool {
                 "The replication factor of the restored topics. Default: as in the backup, as far as "
                     + "there are brokers."),
         ] + nodeFlags + [
-            Flag("topic", .value("name"), "Restore only this topic, into a running cluster.")
+            Flag(
+                "topic", .values("name"),
+                "Restore only this topic and its groups' offsets, into a running cluster. "
+                    + "Can be repeated.")
         ]
         + TopicRestore.flags.map { $0.restricted(to: "--topic") }
 
@@ -61,13 +64,14 @@ package enum RestoreCommand: Tool {
                 "--replication-factor cannot exceed the number of brokers, which is \(brokers.count)."
             )
         }
-        let restore = try await ClusterRestore(
+        var restore = try await ClusterRestore(
             url: url, brokers: brokers, replicationFactor: factor, arguments, on: host)
-        formatter.clusterID = arguments.value("cluster-id") ?? restore.clusterID
+        restore.chosenClusterID = arguments.value("cluster-id")
+        formatter.clusterID = restore.clusterID
         let hasOtherNodes =
             brokers.union(voters(node, formatter)) != [node.nodeID] || !node.isController
-        if hasOtherNodes, formatter.clusterID != restore.clusterID {
-            try requireExactTime(of: restore, arguments, host.output)
+        if hasOtherNodes, restore.hasChosenClusterID {
+            try requireExactTime(of: restore, arguments)
         }
         let logDirectories = node.isBroker ? node.logDirectories : []
         guard !arguments.has("dry-run") else {
@@ -84,21 +88,17 @@ package enum RestoreCommand: Tool {
         return ExitCode.success
     }
 
-    /// Requires that `--time` names the point. A chosen cluster ID does not keep nodes from different points apart, and
-    /// without `--time`, each node would restore the point that is the newest at that moment.
-    private static func requireExactTime(
-        of restore: ClusterRestore, _ arguments: Arguments, _ output: ToolOutput
-    ) throws(ToolFailure) {
-        let time = "--time \(restore.time.iso8601)"
+    /// Requires that `--time` names the point. Without `--time`, each node would restore the point that is the newest at
+    /// that moment. With a chosen cluster ID, the nodes would notice the difference only after they have started.
+    private static func requireExactTime(of restore: ClusterRestore, _ arguments: Arguments)
+        throws(ToolFailure)
+    {
         guard try BackupAccess.requestedTime(arguments) == restore.time else {
             throw .failed(
-                "Nothing was restored, because --cluster-id needs the exact time of a point. Nodes with the "
-                    + "same cluster ID would form a cluster even if they had different points. Pass \(time) "
-                    + "on every node, or omit --cluster-id.")
+                "Nothing was restored, because --cluster-id needs the exact time of a point, so that all nodes "
+                    + "restore the same point. Pass --time \(restore.time.iso8601) on every node, or omit "
+                    + "--cluster-id.")
         }
-        output.line(
-            "Warning: With --cluster-id, the nodes cannot detect that they were restored differently. Pass "
-                + "\(time), and the same --brokers and --replication-factor, on every node.")
     }
 
     private static func voters(

@@ -9,32 +9,29 @@ extension RestoreVerdict {
     var lines: [String] {
         let rows = topics.map { [$0.name.text, String($0.partitionCount), String($0.offsetCount)] }
         let lost = losses.map {
-            "Warning: \($0.sentence) This point lacks records that --time \($0.before.iso8601) has."
+            "\($0.sentence) This point lacks records that --time \($0.before.iso8601) has."
         }
-        return TextTable.fitted([["TOPIC", "PARTITIONS", "OFFSETS"]] + rows) + lost
-            + warnings.map { "Warning: \($0)" }
+        let unread = unreadPartitions.map { $0.unread.sentence(for: $0.partition) }
+        return TextTable.fitted([["TOPIC", "PARTITIONS", "OFFSETS"]] + rows)
+            + (lost + unread + lostRanges.map(\.sentence) + warnings).map { "Warning: \($0)" }
     }
 
-    /// Prints the verdict, and throws unless `--accept-loss` matches every topic that has lost records.
-    func printAndRequireAcceptance(_ arguments: Arguments, _ output: ToolOutput)
-        throws(ToolFailure)
-    {
+    func print(to output: ToolOutput) {
         for line in lines { output.line(line) }
         output.flush()
-        var accepted: TopicPattern?
-        if let text = arguments.value(BackupAccess.acceptLossFlag.name) {
-            accepted = try TopicPattern(text)
+    }
+}
+
+extension UnreadPartition {
+    func sentence(for partition: TopicPartition) -> String {
+        guard lastReadTime != .none else {
+            return "The backup has never been able to read \(partition) up to its end."
         }
-        // The unlisted losses have an empty topic name, which the pattern `.*` matches.
-        let names = Set(losses.map(\.topic.text)).sorted()
-        let rejected = names.filter { accepted?.matches($0) != true }
-        guard !rejected.isEmpty else { return }
-        let list = rejected.map { $0.isEmpty ? "unlisted topics" : $0 }.joined(separator: ", ")
-        let pattern = names.contains("") ? ".*" : names.joined(separator: "|")
-        throw .failed(
-            "Nothing was restored, because this point lacks records of \(list) that an earlier point "
-                + "has. Pass an earlier --time, or accept the loss with --accept-loss '\(pattern)'."
-        )
+        let cause = "The backup could not read \(partition) after --time \(lastReadTime.iso8601)."
+        if wasEmpty { return "\(cause) The partition was empty at that time." }
+        return partition.topic == TopicSelection.offsetsTopic
+            ? "\(cause) The groups in that partition have their offsets of that time."
+            : "\(cause) Its later records are missing, and transactions that wrote them are incomplete."
     }
 }
 

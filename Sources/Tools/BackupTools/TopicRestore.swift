@@ -2,262 +2,231 @@ internal import BackupCore
 internal import BackupRuntime
 internal import Bytes
 internal import ClientRuntime
-internal import Compression
-internal import InternalRecords
+internal import Diagnostics
 internal import Model
 internal import Records
-internal import Synchronization
 internal import TextFormats
 internal import ToolKit
 
-/// The restore of one topic into a running cluster. An ordinary producer writes the committed records with their
-/// partitions, keys, headers and timestamps. The records get new offsets, because only a broker assigns offsets.
+/// The restore of topics and of their groups' offsets into a running cluster (decision 0367).
+///
+/// The restore reads the backup twice. The first pass finds the aborted transactions and the damaged objects, and the
+/// second pass writes the committed records.
 struct TopicRestore {
     static let flags = [
-        Flag("as", .value("name"), "The name of the new topic."), Flag.bootstrapServer,
-        Flag.commandConfig,
+        Flag("as", .value("name"), "The name of the new topic. Default: the name in the backup."),
+        Flag.bootstrapServer, Flag.commandConfig,
         Flag(
             "resume",
-            "Continue an interrupted restore with the same --time. Nothing else may have written to the topic."
+            "Continue an interrupted restore with the same --time. Nothing else may have written to the topics."
         ),
     ]
 
-    /// The first error with which a record has failed. The producer's event loop sets it.
-    private final class FirstFailure: Sendable {
-        let error = Mutex<ClientError?>(nil)
-    }
-
-    /// The size limit of the producer's requests and buffer, which must hold the topic's largest record.
-    private static let recordBytesMax = 64 << 20
-    private static let sizeLimitKey = "max.message.bytes"
-
     private let backup: BackupAccess
     private let source: LocatedPoint
-    private let partitions: [LogID: RestorePoint.Partition]
-    private let topic: Identifier
-    private let target: Identifier
+    private let topics: [RestoredTopic]
     private let arguments: Arguments
     private let host: ToolContext
 
     init(url: String, _ arguments: Arguments, on host: ToolContext) async throws(ToolFailure) {
         (self.arguments, self.host) = (arguments, host)
-        let topic = try arguments.requiredIdentifier("topic")
-        self.topic = topic
-        target = try arguments.requiredIdentifier("as")
+        let names = Set(arguments.identifiers("topic")).sorted()
+        guard names.count == 1 || !arguments.has("as") else {
+            throw .usage("--as can only be used with a single --topic.")
+        }
         guard arguments.has("time") || !arguments.has("resume") else {
             throw .usage("--resume needs the --time that the interrupted restore has printed.")
         }
         backup = try BackupAccess(url: url, arguments, on: host)
-        source = try await backup.findPoint(arguments)
-        let found = source.point.partitions.filter { $0.log.partition.topic == topic }
-        guard !found.isEmpty else {
-            let names = Set(source.point.partitions.map(\.log.partition.topic.text)).sorted()
-            throw .failed(
-                "The restore point \(source.point.time.iso8601) has no topic \(topic). If the topic was "
-                    + "deleted, pass an earlier --time."
-                    + SpellingSuggestion.line(for: topic.text, among: names))
+        let source = try await backup.findPoint(arguments)
+        self.source = source
+        topics = try names.map { name throws(ToolFailure) in
+            try RestoredTopic(name, as: arguments.identifier("as") ?? name, in: source.point)
         }
-        partitions = Dictionary(uniqueKeysWithValues: found.map { ($0.id, $0) })
     }
 
     func run(replicationFactor: Int?) async throws(ToolFailure) {
-        try RestoreVerdict(source.point, topic: topic)
-            .printAndRequireAcceptance(arguments, host.output)
-        host.output.line(
-            "Restoring \(partitions.count) partitions of \(topic) as \(target) "
-                + "with --time \(source.point.time.iso8601)."
-        )
-        host.output.flush()
-        var filters = partitions.mapValues { CommittedRecordFilter($0.cut) }
-        var size: Int64 = 0
-        try await forEachChunk("finding transactions") { chunk in
-            try filters[chunk.log]?.findTransactions(in: chunk)
-            size += Int64(chunk.batches.count)
-        }
+        let (filters, size) = try await examineBackup()
         guard !arguments.has("dry-run") else {
             return host.output.line(
-                "Each replica of the topic needs about \(TextFormatting.size(size)) in total. This was a "
+                "One replica of each partition needs about \(TextFormatting.size(size)) in total. This was a "
                     + "dry run. Nothing was changed.")
         }
         let admin = try await host.admin(arguments)
-        if !arguments.has("resume") { try await createTarget(admin, replicationFactor) }
-        let written = arguments.has("resume") ? try await lastWrittenRecords(admin) : [:]
-        let count = try await produce(filters, after: written)
-        try await applyConfigs(admin)
-        host.output.line(
-            "Restored \(count) records to \(target). The topic has unlimited retention, so that the old records stay."
-        )
+        var writer = TopicWriter(
+            admin, timeout: try host.clientConfiguration(arguments).operationTimeout)
+        try await prepareTargets(of: &writer, admin, replicationFactor)
+        try await forEachPart("writing") { part in
+            guard case .records(let chunk) = part, let filter = filters[chunk.log] else { return }
+            try await writer.add(filter.committedBatches(in: chunk), to: chunk.log)
+        }
+        for topic in topics { try writer.add(topic.closingRecords, to: topic.partitions[0].id) }
+        try await writer.finish()
+        var failedGroups: Set<Identifier> = []
+        for topic in topics {
+            let failed = await restoreGroups(of: topic, writer, admin)
+            if topic.target == topic.name { failedGroups.formUnion(failed) }
+        }
+        for topic in topics { try await finish(topic, writer, admin) }
+        guard failedGroups.isEmpty else {
+            throw .failed(
+                "The topics are restored, but the offsets of \(failedGroups.sorted().joined(separator: ", ")) "
+                    + "are not. Set these offsets as the warnings describe.")
+        }
     }
 
-    private func forEachChunk(_ activity: String, _ body: (LogChunk) async throws -> Void)
+    /// Runs the first pass, prints the verdict, and throws if the verdict has a loss that is not accepted.
+    private func examineBackup() async throws(ToolFailure) -> (
+        [LogID: CommittedRecordFilter], size: Int64
+    ) {
+        var verdict = RestoreVerdict(source.point, topics: Set(topics.map(\.name)))
+        verdict.print(to: host.output)
+        try await backup.requireAcceptance(of: verdict, arguments)
+        var filters: [LogID: CommittedRecordFilter] = [:]
+        for topic in topics {
+            for partition in topic.partitions {
+                filters[partition.id] = CommittedRecordFilter(partition.cut)
+            }
+            host.output.line(
+                "Restoring \(counted(topic.partitions.count, "partition")) of \(topic.name) as \(topic.target), and "
+                    + "the offsets of \(counted(topic.groups.count, "group")), with --time \(source.point.time.iso8601)."
+            )
+        }
+        host.output.flush()
+        var size: Int64 = 0
+        try await forEachPart("finding transactions") { part in
+            switch part {
+            case .records(let chunk):
+                try filters[chunk.log]?.findTransactions(in: chunk)
+                size += Int64(chunk.batches.count)
+            case .lost(let range):
+                filters[range.log]?.abortTransactions(before: range.offsets.lowerBound)
+                verdict.lostRanges.append(range)
+                host.output.line("Warning: \(range.sentence)")
+            }
+        }
+        try await backup.requireAcceptance(of: verdict, arguments)
+        return (filters, size)
+    }
+
+    private func forEachPart(_ activity: String, _ body: (ScannedObject.Part) async throws -> Void)
         async throws(ToolFailure)
     {
         var progress = ProgressIndicator(
             ofBytes: source.size(of: source.sequences), on: host.output)
         defer { progress.clear() }
         var bytes: Int64 = 0
-        try await backup.forEachObject(
-            source.sequences, of: source.chain,
-            chunks: { [partitions] in partitions[$0.log]?.needs($0) ?? false }
-        ) { object throws(ToolFailure) in
+        let selection = RestoreSelection(topics.flatMap(\.partitions), of: source.point)
+        try await backup.read(selection, in: source.sequences, of: source.chain) {
+            object throws(ToolFailure) in
             do {
-                for chunk in object.chunks { try await body(chunk) }
+                for part in object.parts { try await body(part) }
             } catch let failure as ToolFailure {
                 throw failure
             } catch {
-                throw .failed(
-                    "The restore has stopped: \(error) Continue it with --resume and the same --time."
-                )
+                throw TopicWriter.interruption("\(error)")
             }
-            bytes += source.chain.sizes[Int(object.manifest.name.sequence)]
+            bytes += object.size
             progress.report(bytes: bytes, activity)
         }
     }
 
-    /// The configs of the new topic while it is being filled. With these configs, the topic accepts and keeps every
-    /// record.
-    ///
-    /// The exact value of `max.message.bytes` identifies this restore, so that `--resume` never writes to another
-    /// topic.
-    private var temporaryConfigs: KeyValuePairs<String, String> {
-        [
-            Self.sizeLimitKey: sizeLimit, "cleanup.policy": "delete", "retention.ms": "-1",
-            "retention.bytes": "-1", "message.timestamp.type": "CreateTime",
-        ]
-    }
-
-    private var sizeLimit: String {
-        let identity = source.point.time.rawValue + (partitions.keys.min()?.rawValue ?? 0)
-        return String(Int64(Self.recordBytesMax) + identity % 1_000_000)
-    }
-
-    private func createTarget(_ admin: Admin, _ replicationFactor: Int?) async throws(ToolFailure) {
-        let brokerCount = try await requireSuccess(await admin.describeCluster()).nodes.count
-        let factor =
-            replicationFactor
-            ?? min(partitions.values.map(\.log.replicationFactor).max() ?? 1, brokerCount)
-        let new = NewTopic(
-            name: target, partitionCount: Int32(partitions.count),
-            replicationFactor: Int16(clamping: factor),
-            configs: temporaryConfigs.map { ConfigSetting($0.key, $0.value) })
-        do { try await admin.createTopics([new]) } catch {
-            guard case .rejected(.topicAlreadyExists, _) = error else { throw ToolFailure(error) }
-            throw .failed(
-                "\(target) already exists. Choose another name, or delete that topic. If an "
-                    + "interrupted restore has created it, pass --resume.")
-        }
-    }
-
-    /// Returns the last record that the interrupted restore has written to each partition.
-    private func lastWrittenRecords(_ admin: Admin) async throws(ToolFailure) -> [Int32:
-        ConsumerRecord]
+    /// Creates the new topics, or finds the position of an interrupted restore. Creates no topic unless all topics can
+    /// be restored.
+    private func prepareTargets(
+        of writer: inout TopicWriter, _ admin: Admin, _ replicationFactor: Int?
+    )
+        async throws(ToolFailure)
     {
-        let existing = try await admin.requireTopic(target)
-        let limits = try await requireSuccess(
-            await admin.topicConfig(Self.sizeLimitKey, of: [target]))
-        guard limits[target] == sizeLimit, existing.count == partitions.count else {
-            throw .failed(
-                "\(target) is not an unfinished restore of \(topic) with this --time, so it cannot "
-                    + "be resumed. Nothing was changed.")
-        }
+        let existing = Set(try await requireSuccess(await admin.listTopics()).map(\.name))
         let client = try host.clientConfiguration(arguments)
-        let ranges = try await BoundedReader.offsetRanges(of: target, client, on: host)
+        for topic in topics where existing.contains(topic.target) {
+            guard arguments.has("resume") else { throw topic.alreadyExists }
+            let keepsOffsets = try await topic.checkIsUnfinished(admin)
+            let ranges = try await BoundedReader.offsetRanges(of: topic.target, client, on: host)
+            let last = keepsOffsets ? [:] : try await lastRecords(in: ranges, client)
+            writer.begin(
+                topic, keepsOffsets: keepsOffsets, ends: ranges.mapValues(\.upperBound),
+                lastRecords: last)
+        }
+        try await requireInactiveGroups(admin)
+        for topic in topics where !existing.contains(topic.target) {
+            let keepsOffsets = try await topic.create(admin, replicationFactor: replicationFactor)
+            writer.begin(topic, keepsOffsets: keepsOffsets)
+        }
+    }
+
+    private func lastRecords(
+        in ranges: [TopicPartition: Range<Int64>], _ client: ClientConfiguration
+    )
+        async throws(ToolFailure) -> [TopicPartition: ConsumerRecord]
+    {
         let reader = try await BoundedReader(ranges.mapValues { $0.suffix(1) }, client, on: host)
-        var records: [Int32: ConsumerRecord] = [:]
+        var records: [TopicPartition: ConsumerRecord] = [:]
         while let batch = try await reader.next() {
-            for record in batch.records { records[record.partition.partition] = record }
+            for record in batch.records { records[record.partition] = record }
         }
         await reader.close()
         return records
     }
 
-    /// Checks that the interrupted restore has left no gap. A broker may have rejected one batch and accepted later
-    /// batches, and the last record then has a lower offset than its position in the backup.
-    private func check(_ written: ConsumerRecord, equals expected: ProducerRecord?)
-        throws(ToolFailure)
-    {
-        guard let expected, expected.key == written.key, expected.value == written.value,
-            expected.timestamp ?? written.timestamp == written.timestamp
-        else {
+    // MARK: Groups
+
+    /// Throws if a group of a topic that keeps its name has members. These members would read the topic while the topic
+    /// is being filled, and the coordinator would reject the restored offsets.
+    private func requireInactiveGroups(_ admin: Admin) async throws(ToolFailure) {
+        let groups = Set(topics.filter { $0.target == $0.name }.flatMap(\.groups))
+        guard !groups.isEmpty else { return }
+        let active = try await requireSuccess(await admin.listGroups()).filter {
+            groups.contains($0.id) && !["Empty", "Dead"].contains($0.state)
+        }
+        guard active.isEmpty else {
             throw .failed(
-                "Offset \(written.offset.rawValue) of \(written.partition) differs from the backup, so the "
-                    + "restore cannot be resumed. Delete \(target), and restore without --resume.")
+                "Nothing was restored, because the groups \(active.map(\.id).sorted().joined(separator: ", ")) "
+                    + "have members, so their offsets cannot be restored. Stop their consumers.")
         }
     }
 
-    /// Replaces the temporary configs with the topic's own configs, except for its retention.
-    private func applyConfigs(_ admin: Admin) async throws(ToolFailure) {
-        let metadata = try await requireSuccess(await admin.describeTopics([target]))
-        let factor = metadata.first?.result.value?.partitions.first?.replicas.count ?? 1
-        var changes: [ConfigChange] = []
-        for case .config(let config) in source.point.settings where config.resourceName == topic {
-            guard config.resourceType == ConfigRecord.topicResource, config.isSupported,
-                !config.name.hasPrefix("retention."),
-                let value = config.adapted(toReplicationFactor: factor)?.value
-            else { continue }
-            changes.append(.set(config.name, value))
-        }
-        for (key, _) in temporaryConfigs
-        where !key.hasPrefix("retention.") && !changes.contains(where: { $0.key == key }) {
-            changes.append(.delete(key))
-        }
-        try await requireSuccess(
-            await admin.alterConfigs(of: ConfigResource(.topic, target), changes))
-    }
-
-    /// Writes the committed records, and returns their number.
-    private func produce(
-        _ filters: [LogID: CommittedRecordFilter], after written: [Int32: ConsumerRecord]
-    ) async throws(ToolFailure) -> Int64 {
-        var settings = ProducerConfiguration()
-        (settings.requestBytesMax, settings.bufferBytes) = (
-            Self.recordBytesMax, Self.recordBytesMax
-        )
-        (settings.batchBytes, settings.compression) = (256 << 10, .lz4)
-        let producer = Producer(
-            try host.clientConfiguration(arguments), producer: settings, runtime: try host.runtime()
-        )
-        let failure = FirstFailure()
-        var counts: [Int32: Int64] = [:]
-        try await forEachChunk("writing \(target)") { chunk in
-            guard let partition = partitions[chunk.log] else { return }
-            let index = partition.log.partition.partition
-            for batch in try filters[chunk.log]?.committedBatches(in: chunk) ?? [] {
-                let records = try records(of: batch, in: partition)
-                let end = written[index].map { $0.offset.rawValue + 1 } ?? 0
-                let skipped = Int(max(0, end - counts[index, default: 0]))
-                if let last = written[index], skipped > 0, skipped <= records.count {
-                    try check(last, equals: records[skipped - 1])
-                }
-                counts[index, default: 0] += Int64(records.count)
-                await producer.enqueue(Array(records.dropFirst(skipped))) { _, result in
-                    if let error = result.error { failure.error.withLock { $0 = $0 ?? error } }
-                }
-                if let error = failure.error.withLock({ $0 }) { throw error }
+    /// Commits the offsets of a topic's groups, and returns the groups whose offsets were not committed.
+    private func restoreGroups(of topic: RestoredTopic, _ writer: TopicWriter, _ admin: Admin) async
+        -> [Identifier]
+    {
+        var failed: [Identifier] = []
+        for (group, offsets) in writer.groupOffsets(of: topic).sorted(by: { $0.key < $1.key }) {
+            let list = offsets.sorted { $0.key < $1.key }.map {
+                "\($0.key) at \($0.value.offset.rawValue)"
             }
+            let failure: ClientError?
+            do {
+                failure = try await admin.alterGroupOffsets(group, offsets).compactMap(\.failure)
+                    .first
+            } catch {
+                failure = error
+            }
+            guard let failure else {
+                host.output.line("The group \(group) continues in \(list.joined(separator: ", ")).")
+                continue
+            }
+            failed.append(group)
+            host.output.line(
+                "Warning: The offsets of the group \(group) cannot be committed: \(failure) The group must continue "
+                    + "in \(list.joined(separator: ", ")). Stop its consumers, and set these offsets with "
+                    + "`martlet consumer-groups --reset-offsets`.")
         }
-        await producer.flush()
-        if let error = failure.error.withLock({ $0 }) { throw ToolFailure(error) }
-        for (index, last) in written.sorted(by: { $0.key < $1.key })
-        where last.offset.rawValue >= counts[index, default: 0] {
-            try check(last, equals: nil)
-        }
-        return counts.values.reduce(0, +)
+        return failed
     }
 
-    private func records(
-        of batch: RecordBatchView, in partition: RestorePoint.Partition
-    ) throws(RecordBatchError) -> [ProducerRecord] {
-        var records: [ProducerRecord] = []
-        var cursor = try batch.records()
-        while let record = try cursor.next() {
-            guard record.offset >= partition.cut.offsets.lowerBound else { continue }
-            records.append(
-                ProducerRecord(
-                    topic: target, partition: partition.log.partition.partition, key: record.key,
-                    value: record.value, headers: record.headers,
-                    timestamp: record.timestamp < Timestamp(0) ? nil : record.timestamp))
-        }
-        return records
+    private func finish(_ topic: RestoredTopic, _ writer: TopicWriter, _ admin: Admin)
+        async throws(ToolFailure)
+    {
+        let keepsOffsets = writer.keepsOffsets(of: topic)
+        try await topic.finish(admin, keepsOffsets: keepsOffsets)
+        let numbering =
+            keepsOffsets
+            ? "They have their old offsets."
+            : "They have new offsets, because this cluster cannot keep the old offsets."
+        host.output.line(
+            "Restored \(writer.recordCount(of: topic)) records to \(topic.target). \(numbering) The topic has "
+                + "unlimited retention, so that the old records stay.")
     }
 }

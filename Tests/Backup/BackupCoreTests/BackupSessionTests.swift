@@ -214,8 +214,14 @@ struct BackupSessionTests {
         func decode(_ object: SharedBytes) throws -> [SharedBytes] {
             let found = try codec.manifest(of: manifest.name, in: object)
             let end = try codec.manifestEnd(of: manifest.name, in: object)
-            return try codec.chunks([0], of: found, start: object, in: object.suffix(from: end))
-                .map(\.batches)
+            var damage: BackupError?
+            let chunks = try codec.chunks(
+                [0], of: found, start: object, in: object.suffix(from: end)
+            ) {
+                damage = $1
+            }
+            if let damage { throw damage }
+            return chunks.map(\.batches)
         }
         #expect(try decode(SharedBytes(bytes)) == chunks.map(\.batches))
         for index in bytes.indices {

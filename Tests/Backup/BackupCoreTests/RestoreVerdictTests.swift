@@ -67,8 +67,8 @@ struct RestoreVerdictTests {
                 compactedLogs: compactedLogs)
         }
         let changes = next.changes(since: manifest.isCheckpoint ? BackupState() : state)
-        // An empty timeline has three bytes, which format 1 lacks.
-        manifest.stateChanges = format == 2 ? changes : changes[0..<changes.count - 3]
+        // The empty timeline and the later fields have ten bytes, which format 1 lacks.
+        manifest.stateChanges = format == 2 ? changes : changes[0..<changes.count - 10]
         try state.apply(manifest)
         previous = WrittenPoint(manifest, state)
         points.append(try RestorePoint(manifest, state))
@@ -96,7 +96,7 @@ struct RestoreVerdictTests {
             #expect(losses == [.recreated])
         }
         #expect(verdict.losses.first?.before == Timestamp(1_000))
-        #expect(RestoreVerdict(points[1], topic: "other").losses == [])
+        #expect(RestoreVerdict(points[1], topics: ["other"]).losses == [])
     }
 
     @Test mutating func `a loss is reported until retention deletes its chain`() throws {
@@ -167,7 +167,7 @@ struct RestoreVerdictTests {
         #expect(losses.count == BackupTimeline.eventsMax + 1)
         #expect(losses.first == .unlistedLosses)
         #expect(verdict.losses.first?.offsetCount == 50)
-        #expect(RestoreVerdict(points[1], topic: "t0").losses.count == 1)
+        #expect(RestoreVerdict(points[1], topics: ["t0"]).losses.count == 1)
     }
 
     @Test mutating func `a topic whose retention is not in the backup causes a warning`() throws {

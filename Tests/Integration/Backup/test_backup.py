@@ -132,12 +132,12 @@ class Contents(OneBroker):
             # The filter does not match `_schemas`.
             self.back_up(self.source, "--include", "orders")
             time = self.listing()["newest"]
-            registry.register("mistake-value", schemas[1])
+            mistake = registry.register("mistake-value", schemas[1])
             self.back_up(self.source, "--include", "orders")
         with Registry(self.replace_source("--time", time)) as registry:
             self.assertEqual(registry.ok("GET", "/subjects"), ["orders-value"])
             self.assertEqual(json.loads(registry.ok("GET", f"/schemas/ids/{order}")["schema"]), json.loads(schemas[0]))
-            self.assertGreater(registry.register("invoices-value", schemas[2]), order)
+            self.assertGreater(registry.register("invoices-value", schemas[2]), mistake)
 
     def test_a_time_selects_the_state_before_a_bad_deployment(self):
         backup = self.start_backup(self.source)
@@ -246,6 +246,31 @@ class Contents(OneBroker):
         self.assertIn(f"Pass --time {newest} on every node", self.refused(*restore))
         self.assertIn(f"has the ID {identifier}", self.restore(target, "--cluster-id", identifier, "--time", newest))
 
+    def test_a_node_with_a_chosen_cluster_id_stops_if_it_was_restored_to_another_point(self):
+        times = []
+        for prefix in "bc":
+            self.fill("orders", prefix)
+            self.back_up(self.source)
+            times.append(self.listing()["newest"])
+        self.source.nodes[1].kill()
+        target = self.cluster(2)
+        first, second = target.nodes.values()
+        quorum = {"controller_quorum_voters": first.properties["controller.quorum.voters"].split(",")[0]}
+        first.write_config(**quorum)
+        second.write_config(**quorum, process_roles="broker", listeners=second.properties["listeners"].split(",")[0])
+        restore = ["restore", "--from", self.url, "--cluster-id", "4L6g3nShT-eMCtK--X86sw", "--brokers", "1,2"]
+        for node, point in zip((first, second), times):
+            self.tool(*restore, "-c", node.config, "--time", point)
+        first.start()
+        first.wait_ready(LIMIT)
+        message = f"This node was restored as {times[1]}.*the cluster was restored as {times[0]}"
+        self.assertRegex(self.refused("server-start", second.config), message)
+        shutil.rmtree(second.properties["log.dirs"])
+        self.tool(*restore, "-c", second.config, "--time", times[0])
+        second.start()
+        second.wait_ready(LIMIT)
+        self.assertEqual(len(read(target, "orders")), 20)
+
     def test_a_repeated_restore_reads_only_the_new_objects(self):
         self.fill("orders", "large", size=50_000)
         self.back_up(self.source)
@@ -287,13 +312,14 @@ class Contents(OneBroker):
             result.result(LIMIT)
         topics = ["--topic=secret", "--topic=__consumer_offsets"]
         self.admin("acls", "--add", "--allow-principal=User:ANONYMOUS", "--operation=Describe", *topics)
+        self.admin("acls", "--add", "--allow-principal=User:ada", "--operation=Read", "--topic=hidden")
         self.admin(
             "configs", "--alter", "--entity-type=users", "--entity-name=ada", "--add-config=SCRAM-SHA-256=[password=p]"
         )
         self.assertIn("Offsets 10 to 14 of orders-0", self.back_up(self.source, "--exclude", "skip.*").stderr)
         listing = self.listing()
         self.assertEqual((listing["topics"], listing["groups"]), (1, 1))
-        for omission in ("credentials of ada", "topics secret", "cannot read __consumer_offsets"):
+        for omission in ("credentials of ada", "topics secret", "cannot read __consumer_offsets", "describe hidden"):
             self.assertIn(omission, " ".join(listing["omissions"]))
         verified = self.tool("backup", "verify", "--from", self.url).stdout
         self.assertEqual(re.findall(r"Offsets (.*?) were", verified), ["10 to 14 of orders-0", "0 to 2 of orders-1"])
@@ -341,7 +367,7 @@ class ChangedHistory(OneBroker):
         restore = ["restore", "--from", self.url, "-c", target.config]
         inspections = [["backup", name, "--from", self.url] for name in ("list", "verify")]
         results = [self.tool(*command, check=False) for command in (*inspections, restore, [*restore, "--dry-run"])]
-        self.assertEqual([done.returncode for done in results], [0, 0, 1, 1])
+        self.assertEqual([done.returncode for done in results], [1, 1, 1, 1])
         for done in results:
             self.assertRegex(done.stdout, rf"orders +2 +1\nWarning: orders was deleted.* 10 offsets.*--time {before}")
         self.assertRegex(results[0].stdout, "(?s)Timeline:.*\n  orders was deleted and created again")
@@ -350,7 +376,8 @@ class ChangedHistory(OneBroker):
         self.assertIn("--accept-loss 'orders'", self.refused(*restore, "--accept-loss", "other"))
         self.assertFalse(os.path.exists(target.properties["log.dirs"]))
         self.assertNotIn("Warning", self.tool(*restore, "--time", before).stdout)
-        self.tool(*restore, "--accept-loss", "orders")
+        for command in (*inspections, restore):
+            self.tool(*command, "--accept-loss", "orders")
 
     def test_the_verdict_needs_only_the_objects_since_the_last_checkpoint(self):
         self.back_up(self.source)
@@ -436,17 +463,40 @@ class TieredTopic(BackupTestCase):
 
 
 class OfflinePartition(BackupTestCase):
-    def test_no_point_is_taken_while_a_partition_has_no_leader(self):
-        source = self.enterContext(Cluster(3, **SINGLE_NODE))
+    def test_a_partition_without_a_leader_costs_only_its_own_new_records(self):
+        source = self.enterContext(Cluster(2, **SINGLE_NODE))
+        first, second = source.nodes.values()
+        quorum = {"controller_quorum_voters": first.properties["controller.quorum.voters"].split(",")[0]}
+        first.write_config(**quorum)
+        second.write_config(**quorum, process_roles="broker", listeners=second.properties["listeners"].split(",")[0])
         source.start(LIMIT)
-        source.create_topic("orders", 1, replication=1)
-        leader = source.nodes[self.until("a leader", lambda: source.leader("orders", 0))]
-        leader.terminate()
-        log = pathlib.Path(self.start_backup(source).log)
-        self.until("the warning", lambda: re.search("backupDelayed.*orders-0 has no leader", log.read_text()))
-        self.assertEqual(self.listing()["chains"], [])
-        leader.start()
-        self.until("a restore point", lambda: self.listing()["newest"])
+        for topic, broker in (("orders", "1"), ("scratch", "2")):
+            create = ["--create", "--topic", topic, "--replica-assignment", broker]
+            self.tool("topics", "--bootstrap-server", source.bootstrap, *create)
+            produce(source, topic, [{"value": "before"}])
+        self.back_up(source)
+        complete = self.listing()["newest"]
+        second.terminate()
+        produce(source, "orders", [{"value": "after"}])
+        backup = self.start_backup(source)
+        self.until("a point without the partition", lambda: self.listing()["newest"] > complete)
+        self.assertRegex(pathlib.Path(backup.log).read_text(), "backupDelayed.*scratch-0 has no leader")
+        partial = self.listing()
+        self.assertEqual(partial["unread"], [{"topic": "scratch", "partition": 0, "lastRead": complete}])
+        second.start()
+        self.until("a complete point", lambda: not self.listing()["unread"])
+        backup.kill()
+        self.tool("backup", "verify", "--from", self.url)
+
+        target = self.enterContext(Cluster(1, PORT_BASE + 10, **SINGLE_NODE))
+        restore = ["restore", "--from", self.url, "-c", target.nodes[1].config, "--time", partial["newest"]]
+        self.assertIn("lacks records of scratch.", self.tool(*restore, check=False).stderr)
+        self.assertIn(
+            f"could not read scratch-0 after --time {complete}", self.tool(*restore, "--accept-loss=scratch").stdout
+        )
+        self.start_restored(target)
+        restored = {topic: [record[2] for record in read(target, topic)] for topic in ("orders", "scratch")}
+        self.assertEqual(restored, {"orders": [b"before", b"after"], "scratch": [b"before"]})
 
 
 class LocalCopy(OneBroker, Page):

@@ -69,8 +69,9 @@ class Requests(OneBroker):
             self.restore(self.cluster(1))
             counts[topic] = backup, self.take_requests()
         self.assertEqual(counts["wide"], counts["narrow"])
-        self.assertEqual(counts["wide"][0]["PUT"], 1)
-        self.assertGreater(counts["large"][0]["PUT"], 1)
+        # Two requests check the store's conditional writes.
+        self.assertEqual(counts["wide"][0]["PUT"], 2 + 1)
+        self.assertGreater(counts["large"][0]["PUT"], 2 + 1)
         self.assertGreater(counts["large"][1]["GET"], counts["narrow"][1]["GET"])
 
     def test_a_bucket_that_rejects_overwrites_and_deletions_keeps_all_points(self):
@@ -105,6 +106,17 @@ class Requests(OneBroker):
         self.admin("restore", "--from", self.url, "--topic", "orders", "--as", "newest")
         self.assertEqual(read(self.source, "newest"), read(self.source, "orders"))
         self.assertEqual(read(self.replace_source("--time", first), "orders"), expected)
+
+    def test_a_store_that_ignores_conditional_writes_is_reported_by_the_backup_and_by_the_restore(self):
+        def ignore_conditions(request):
+            del request.headers["If-None-Match"]
+            return self.store.forward(request)
+
+        warning = "ignores conditional writes"
+        self.assertNotIn(warning, self.back_up(self.source).stderr)
+        self.endpoint.respond = ignore_conditions
+        self.assertIn(warning, self.back_up(self.source).stderr)
+        self.assertIn(warning, self.restore(self.cluster(1), "--dry-run"))
 
     def test_only_backup_run_writes_to_the_store(self):
         self.back_up(self.source)

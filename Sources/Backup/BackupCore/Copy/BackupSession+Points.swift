@@ -41,10 +41,10 @@ extension BackupSession {
         for partition in partitions { trackers[partition]?.releaseChanges() }
     }
 
-    /// Receives a sweep, which is the high watermark of every partition. The caller must not fetch between
+    /// Receives a sweep, which is the high watermark of every included partition. The caller must not fetch between
     /// `beginAttempt()` and the first sweep.
     package mutating func receive(sweep: [TopicPartition: Offset]) {
-        for partition in partitions {
+        for partition in includedPartitions {
             let position = trackers[partition]?.progress.position
             let lowest = attempt?.highWatermarks[partition]?.last ?? position ?? .zero
             guard let offset = sweep[partition], offset >= lowest else {
@@ -64,7 +64,7 @@ extension BackupSession {
     /// Searches for a cut. All logs must have been fetched up to the last sweep.
     package func search(in topology: ClusterTopology) -> SearchResult {
         guard let attempt, !attempt.isInvalid else { return .invalid }
-        let trackers = partitions.compactMap { self.trackers[$0] }
+        let trackers = includedPartitions.compactMap { self.trackers[$0] }
         let logs = trackers.map {
             ConsistentCut.Log(
                 partition: $0.log.partition,
@@ -87,6 +87,12 @@ extension BackupSession {
                 leaderEpoch: topology.partitions[partition]?.leaderEpoch ?? .zero,
                 markers: cut.markers(of: index))
         }
+        for partition in leftOut {
+            guard let id = logIDs[partition] else { continue }
+            candidate.cuts[id] = self.trackers[partition]?.cutOfCopiedBatches(
+                leaderEpoch: topology.partitions[partition]?.leaderEpoch ?? .zero)
+        }
+        candidate.groupOffsets.merge(offsetsOfUnreadGroups()) { $1 }
         return .found(candidate)
     }
 
@@ -97,9 +103,10 @@ extension BackupSession {
     ///     are used only if `readsOffsetsTopic` is false.
     ///   - time: A time after the last sweep, so that the point contains nothing that was written later.
     ///   - interval: The configured time between two points, from which the timeline derives the outages.
+    ///   - warnings: Messages for the user that apply only to this point.
     package mutating func commit(
         _ candidate: Candidate, fetchedOffsets: [GroupPartition: GroupOffset], time: Timestamp,
-        interval: Duration
+        interval: Duration, warnings: [String] = []
     ) {
         state.cuts = candidate.cuts
         state.groupOffsets = (readsOffsetsTopic ? candidate.groupOffsets : fetchedOffsets).filter {
@@ -107,24 +114,31 @@ extension BackupSession {
         }
         state.offsetsPartitionCount = trackers.count - logIDs.count
         state.settings = settings.records
-        state.omissions = settings.omissions
-        if logIDs.isEmpty {
-            state.omissions.append(
-                "The backup has no topic. Check --include, --exclude and the permissions.")
-        }
-        let denied = deniedTopics.subtracting([TopicSelection.offsetsTopic]).sorted()
-        if !denied.isEmpty {
-            state.omissions.append(
-                "The topics \(denied.joined(separator: ", ")) are not in the backup, because the backup "
-                    + "is not allowed to read them. Grant the Read permission, and restart the backup."
-            )
-        }
+        state.omissions = omissions + warnings
         if !readsOffsetsTopic, !state.groupOffsets.isEmpty {
             state.omissions.append(
                 "The backup cannot read __consumer_offsets, so group offsets can be older than the "
                     + "records. An exactly-once application may process records again after a restore."
             )
         }
+        recordUnreadPartitions()
         pendingPoint = (time, interval)
+    }
+
+    /// Messages for the user that describe what the backup cannot read, as far as the session knows so far.
+    package var omissions: [String] {
+        var omissions = settings.omissions
+        if logIDs.isEmpty {
+            omissions.append(
+                "The backup has no topic. Check --include, --exclude and the permissions.")
+        }
+        let denied = deniedTopics.subtracting([TopicSelection.offsetsTopic]).sorted()
+        if !denied.isEmpty {
+            omissions.append(
+                "The topics \(denied.joined(separator: ", ")) are not in the backup, because the backup "
+                    + "is not allowed to read them. Grant the Read permission, and restart the backup."
+            )
+        }
+        return omissions
     }
 }

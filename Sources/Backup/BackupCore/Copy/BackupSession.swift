@@ -58,6 +58,8 @@ package struct BackupSession {
     /// The keys of `trackers` in ascending order.
     package private(set) var partitions: [TopicPartition] = []
     var deniedTopics: Set<Identifier> = []
+    /// The partitions that the current round leaves out, because they cannot be read.
+    var leftOut: Set<TopicPartition> = []
     var attempt: Attempt?
     /// The restore point that the next object will hold: the reading of the clock, and the configured interval.
     var pendingPoint: (clockTime: Timestamp, interval: Duration)?
@@ -66,11 +68,6 @@ package struct BackupSession {
     package var previousPoint: WrittenPoint?
     /// The logs that were replaced since the previous point, because compaction overtook the backup.
     private var compactedLogs: Set<LogID> = []
-    /// Whether this process has completed a copy pass.
-    private var hasCaughtUp = false
-    /// The first log ID that this process assigns. The copies of the logs with lower IDs were started by an earlier
-    /// process.
-    private let firstNewLogID: LogID
     private var connectionCount = 0
     private var storedState: BackupState
     private var pendingChunks: [LogChunk] = []
@@ -86,15 +83,16 @@ package struct BackupSession {
 
     /// Continues a chain after its last object. `__consumer_offsets` is read from its start again.
     package init(after head: ObjectManifest, state: BackupState) {
-        firstNewLogID = state.nextLogID
         self.head = head
         (self.head.chunks, self.head.stateChanges) = ([], .empty)
+        self.head.previousCopy = head.name.sequence < 0 ? .empty : head.encodedCopy()
         self.state = state
         storedState = state
         for (id, log) in state.logs {
             trackers[log.partition] = LogTracker(
                 log, progress: state.progress[id], lastBatch: state.lastBatches[id],
-                logStartOffset: state.cuts[id]?.offsets.lowerBound ?? .zero)
+                logStartOffset: state.logStarts[id] ?? state.cuts[id]?.offsets.lowerBound ?? .zero)
+            trackers[log.partition]?.isBehind = true
             logIDs[log.partition] = id
         }
         partitions = trackers.keys.sorted()
@@ -300,6 +298,7 @@ package struct BackupSession {
             }
         }
         state.maxProducerID = max(state.maxProducerID, read.maxProducerID)
+        state.highestSchemaIDs.merge(read.highestSchemaIDs, uniquingKeysWith: max)
         if let id = logIDs[partition], !read.batches.isEmpty {
             pendingChunks.append(
                 LogChunk(log: id, offsets: from..<tracker.progress.position, batches: read.batches))
@@ -316,25 +315,34 @@ package struct BackupSession {
         // `delete.retention.ms` may have been lower while the backup was not running, or while the backup lagged and
         // did not read the configs.
         let hasPoint = logIDs[log.partition].flatMap { state.cuts[$0] } != nil
-        let isResumed = !hasCaughtUp && (logIDs[log.partition] ?? firstNewLogID) < firstNewLogID
-        return lag >= retention || isResumed || hasPoint && lag >= Self.unobservedTimeMax
+        let isBehind = trackers[log.partition]?.isBehind == true
+        return lag >= retention || isBehind || hasPoint && lag >= Self.unobservedTimeMax
     }
 
-    /// Records that a copy pass that began at `start` has reached its targets in all logs.
+    /// Records that a copy pass that began at `start` has reached its targets in all logs that it has not left out.
     package mutating func completePass(startedAt start: Timestamp) {
-        (state.caughtUpTime, hasCaughtUp) = (start, true)
-        for partition in partitions { trackers[partition]?.isRepeatedCopy = false }
+        state.caughtUpTime = start
+        for partition in partitions {
+            let isLeftOut = leftOut.contains(partition)
+            trackers[partition]?.isBehind = isLeftOut
+            if !isLeftOut { trackers[partition]?.isRepeatedCopy = false }
+        }
     }
 
     // MARK: Objects
 
+    /// Records that the objects up to `sequence` have been read back from the store, so that the next process does not
+    /// have to read them at once.
+    package mutating func markVerified(upTo sequence: Int64) { state.verifiedSequence = sequence }
+
     /// Returns the content of the chain's next object. The caller must store every object, in order.
     package mutating func takeObject() -> (manifest: ObjectManifest, chunks: [LogChunk]) {
-        (state.logs, state.progress, state.lastBatches) = ([:], [:], [:])
+        (state.logs, state.progress, state.lastBatches, state.logStarts) = ([:], [:], [:], [:])
         for (partition, id) in logIDs {
             state.logs[id] = trackers[partition]?.log
             state.progress[id] = trackers[partition]?.progress
             state.lastBatches[id] = trackers[partition]?.lastBatch
+            state.logStarts[id] = trackers[partition]?.logStartOffset
         }
         let sequence = head.name.sequence + 1
         head.name = ObjectName(chain: head.name.chain, sequence: sequence)
@@ -345,6 +353,7 @@ package struct BackupSession {
         var manifest = head
         manifest.stateChanges = state.changes(
             since: head.isCheckpoint ? BackupState() : storedState)
+        head.previousCopy = manifest.encodedCopy(adding: pendingChunks)
         defer {
             (storedState, pendingChunks, pendingBytes, pendingPoint) = (state, [], 0, nil)
         }

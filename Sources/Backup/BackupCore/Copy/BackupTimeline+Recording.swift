@@ -60,6 +60,7 @@ extension BackupTimeline {
             // point of the old chain, unless the copy of the log started later.
             guard old.chain == new.chain else {
                 return isShorter && old.clockTime < later.log.startTime
+                    && new.state.unreadPartitions[later.log.partition] == nil
             }
             return later.id != earlier.id && (isShorter || !compactedLogs.contains(earlier.id))
         }

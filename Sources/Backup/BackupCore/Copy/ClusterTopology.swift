@@ -36,9 +36,10 @@ package struct ClusterTopology: Equatable, Sendable {
 package struct TopicSelection {
     package static let offsetsTopic: Identifier = "__consumer_offsets"
     package static let transactionsTopic: Identifier = "__transaction_state"
+    package static let shareStateTopic: Identifier = "__share_group_state"
     /// The topics whose records refer to the brokers or the remote storage of the source cluster.
     private static let clusterSpecificTopics: Set<Identifier> = [
-        "__share_group_state", .remoteLogMetadataTopic, "__cluster_metadata",
+        shareStateTopic, .remoteLogMetadataTopic, "__cluster_metadata",
     ]
 
     private let matches: (Identifier) -> Bool

@@ -13,6 +13,8 @@ struct LogTracker {
         /// True if compaction has removed records from the range that was read.
         var hasGaps = false
         var maxProducerID = ProducerID.none
+        /// The highest schema ID of each context, if the log belongs to the topic of the schema registry.
+        var highestSchemaIDs: [String: Int64] = [:]
     }
 
     /// The result of comparing the last copied batch with the leader's log.
@@ -41,6 +43,12 @@ struct LogTracker {
     var outOfRangeOffset: Offset?
     /// True if this copy replaces a copy that may have missed tombstones, and has not caught up yet.
     var isRepeatedCopy = false
+    /// The time of the first failure to read this log since the log was last read for a restore point.
+    var failingSince: Instant?
+    /// True if an earlier process started this copy or a copy pass left this log out, and the log has not caught up yet.
+    var isBehind = false
+    /// The high watermark in the last copy pass that reached the leader, or nil if this process has not reached it.
+    var knownEnd: Offset?
     /// The runs that have ended since `holdChanges()`.
     private var finishedRuns: [TransactionRun] = []
     /// The non-transactional offset commits that were read since `holdChanges()`.
@@ -63,6 +71,16 @@ struct LogTracker {
 
     /// The transaction runs that the next cut must either include or exclude.
     var runs: [TransactionRun] { finishedRuns + progress.openRuns }
+
+    /// Returns the cut of a log that cannot be read. The cut has all copied batches, and aborts the open transactions.
+    func cutOfCopiedBatches(leaderEpoch: LeaderEpoch) -> LogCut {
+        LogCut(
+            offsets: logStartOffset..<max(logStartOffset, progress.position),
+            leaderEpoch: max(leaderEpoch, progress.lastEpoch),
+            markers: progress.openRuns.map {
+                .init(producerID: $0.producerID, producerEpoch: $0.producerEpoch, isCommit: false)
+            })
+    }
 
     /// Starts to keep new offset commits and finished runs apart from the earlier state, because the new changes may
     /// lie beyond the next cut.
@@ -145,6 +163,9 @@ struct LogTracker {
                 read.hasGaps = read.hasGaps || isCompacted
                 if batch.producerID < BackupState.selfAssignedProducerIDs {
                     read.maxProducerID = max(read.maxProducerID, batch.producerID)
+                }
+                if log.partition.topic == SchemaIDs.topic {
+                    try SchemaIDs.raise(&read.highestSchemaIDs, to: batch)
                 }
                 let commits = isOffsetsLog ? try Self.commits(in: batch) : []
                 if !batch.header.isTransactional {

@@ -15,4 +15,9 @@ package struct WrittenPoint: Sendable {
         clockTime = manifest.newestClockTime
         self.state = state
     }
+
+    /// The chains that have the last copy of a partition that this point could not read. Retention keeps these chains.
+    package var chainsOfUnreadPartitions: Set<Int64> {
+        Set(state.unreadPartitions.values.filter { !$0.wasEmpty }.map(\.lastReadChain))
+    }
 }

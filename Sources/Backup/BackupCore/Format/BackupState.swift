@@ -1,5 +1,5 @@
 package import Bytes
-internal import Model
+package import Model
 
 /// The state of a chain after one of its objects. Each object stores the changes since the previous object, and a
 /// checkpoint object stores the whole state.
@@ -29,6 +29,14 @@ package struct BackupState: Equatable, Sendable {
     /// time have been copied.
     var caughtUpTime = Timestamp.none
     package internal(set) var timeline = BackupTimeline()
+    /// The partitions that the backup could not read when it took the restore point.
+    package internal(set) var unreadPartitions: [TopicPartition: UnreadPartition] = [:]
+    /// The highest log start offset that each log's leaders have reported.
+    var logStarts: [LogID: Offset] = [:]
+    /// The highest schema ID of each context of the schema registry, in all records that have been copied.
+    var highestSchemaIDs: [String: Int64] = [:]
+    /// The sequence number up to which a backup has read the chain back from the store and found it intact, or -1.
+    package internal(set) var verifiedSequence: Int64 = -1
 
     package init() {}
 
@@ -49,6 +57,10 @@ package struct BackupState: Equatable, Sendable {
         writer.encode(nextLogID)
         writer.encode(caughtUpTime)
         timeline.encodeChanges(since: old.timeline, to: &writer)
+        unreadPartitions.encodeChanges(since: old.unreadPartitions, to: &writer)
+        logStarts.encodeChanges(since: old.logStarts, to: &writer)
+        highestSchemaIDs.encodeChanges(since: old.highestSchemaIDs, to: &writer)
+        writer.encode(verifiedSequence)
         return writer.finish()
     }
 
@@ -72,6 +84,13 @@ package struct BackupState: Equatable, Sendable {
             caughtUpTime = try reader.decode()
             // Format 1 ends here.
             if reader.remaining > 0 { try timeline.applyChanges(from: &reader) }
+            // Format 2 ends here.
+            if reader.remaining > 0 {
+                try unreadPartitions.applyChanges(from: &reader)
+                try logStarts.applyChanges(from: &reader)
+                try highestSchemaIDs.applyChanges(from: &reader)
+                verifiedSequence = try reader.number(upTo: manifest.name.sequence)
+            }
             try reader.finish()
         } catch {
             throw .corrupt(manifest.name, "its state cannot be decoded (\(error))")

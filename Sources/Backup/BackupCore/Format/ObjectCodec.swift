@@ -23,8 +23,9 @@ package struct ObjectCodec: Sendable {
     package static let prefixSize = 35
     package static let keySize = 32
     private static let magic: UInt32 = 0x4D42_414B
-    /// Format 2 appends the clock reading to the manifest, and the timeline to the state. A chain can mix the formats.
-    private static let version: Int16 = 2
+    /// Format 2 appends the clock reading to the manifest, and the timeline to the state. Format 3 appends a copy of
+    /// the previous manifest, and the fields of the state that follow the timeline. A chain can mix the formats.
+    private static let version: Int16 = 3
     private static let saltRange = 7..<23
 
     private let key: SharedBytes?
@@ -131,8 +132,10 @@ package struct ObjectCodec: Sendable {
     /// - Parameters:
     ///   - start: The start of the object, at least `prefixSize` bytes.
     ///   - bytes: The part of the object from the first to the last of these chunks.
+    ///   - onDamage: Receives the index and the error of each corrupt chunk. The result omits the corrupt chunks.
     package func chunks(
-        _ indexes: [Int], of manifest: ObjectManifest, start: SharedBytes, in bytes: SharedBytes
+        _ indexes: [Int], of manifest: ObjectManifest, start: SharedBytes, in bytes: SharedBytes,
+        onDamage: (Int, BackupError) -> Void
     ) throws(BackupError) -> [LogChunk] {
         let cipher = try cipher(salt: start[Self.saltRange])
         var chunks: [LogChunk] = []
@@ -143,11 +146,16 @@ package struct ObjectCodec: Sendable {
             let chunk = manifest.chunks[index]
             let range = position..<position + chunk.size
             guard range.upperBound <= bytes.count else {
-                throw .corrupt(manifest.name, "it is shorter than its manifest states")
+                onDamage(index, .corrupt(manifest.name, "it is shorter than its manifest states"))
+                continue
             }
             guard bytes.crc32c(range) == chunk.checksum,
                 let batches = open(bytes[range], part: index + 1, with: cipher)
-            else { throw .corrupt(manifest.name, "the checksum of chunk \(index) does not match") }
+            else {
+                let cause = "the checksum of chunk \(index) does not match"
+                onDamage(index, .corrupt(manifest.name, cause))
+                continue
+            }
             chunks.append(LogChunk(log: chunk.log, offsets: chunk.offsets, batches: batches))
         }
         return chunks

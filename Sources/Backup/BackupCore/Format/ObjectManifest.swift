@@ -38,11 +38,36 @@ package struct ObjectManifest: Equatable, Sendable {
     package internal(set) var newestClockTime = Timestamp.none
     /// The sequence number of the newest point whose clock reading is earlier than the previous reading, or -1.
     package internal(set) var clockSetBackSequence: Int64 = -1
+    /// The encoded manifest of the previous object, without the sizes and checksums of its chunks. With this copy, the
+    /// loss of one object does not make the state of the later objects unknown. Empty before format 3.
+    var previousCopy = SharedBytes.empty
 
     var isCheckpoint: Bool { checkpointSequence == name.sequence }
 
     /// Whether the state after this object is a restore point.
     package var hasPoint: Bool { newestPointSequence == name.sequence }
+
+    /// Encodes this manifest for the `previousCopy` of the next manifest.
+    ///
+    /// - Parameter unlisted: The object's chunks, if the codec has not added them to this manifest yet.
+    func encodedCopy(adding unlisted: [LogChunk] = []) -> SharedBytes {
+        var copy = self
+        copy.previousCopy = .empty
+        let ranges = chunks.map { ($0.log, $0.offsets) } + unlisted.map { ($0.log, $0.offsets) }
+        copy.chunks = ranges.map { Chunk(log: $0.0, offsets: $0.1, size: 0, checksum: 0) }
+        var writer = ByteWriter(capacity: 1024)
+        writer.encode(copy)
+        return writer.finish()
+    }
+
+    /// Returns the copy of the previous object's manifest, or nil if this manifest has no copy.
+    package func previous() throws(BackupError) -> ObjectManifest? {
+        guard !previousCopy.isEmpty else { return nil }
+        var reader = ByteReader(previousCopy)
+        do throws(DecodeError) { return try ObjectManifest(from: &reader) } catch {
+            throw .corrupt(name, "its copy of the previous manifest cannot be decoded (\(error))")
+        }
+    }
 
     /// Groups the selected chunks into ranges of the object, each of which is read with one request.
     ///
@@ -84,6 +109,8 @@ extension ObjectManifest: BackupCodable {
         guard reader.remaining > 0 else { return }
         newestClockTime = try reader.decode()
         clockSetBackSequence = try reader.number(upTo: newestPointSequence)
+        // Format 2 ends here.
+        if reader.remaining > 0 { previousCopy = try reader.decode() }
     }
 
     func encode(to writer: inout ByteWriter) {
@@ -100,6 +127,7 @@ extension ObjectManifest: BackupCodable {
         writer.encode(stateChanges)
         writer.encode(newestClockTime)
         writer.varlong(clockSetBackSequence)
+        writer.encode(previousCopy)
     }
 }
 

@@ -99,11 +99,12 @@ extension ConfigRecord {
     package static let retentionNames = ["cleanup.policy", "retention.bytes", "retention.ms"]
 
     /// Returns this config as it applies to a restored topic with the given replication factor, which limits
-    /// `min.insync.replicas`. Returns nil if the config refers to the brokers or the remote storage of the source
-    /// cluster.
+    /// `min.insync.replicas`. Returns nil if the config refers to the brokers, the remote storage or an unfinished
+    /// restore of the source cluster.
     package func adapted(toReplicationFactor replicationFactor: Int) -> ConfigRecord? {
         let sourceSpecific = [
             "remote.", "local.retention.", "leader.replication.", "follower.replication.",
+            "restore.producer.id",
         ]
         guard !sourceSpecific.contains(where: name.hasPrefix) else { return nil }
         var record = self

@@ -1,5 +1,5 @@
 internal import Bytes
-internal import Model
+package import Model
 package import Records
 
 /// The filter that finds the committed records of one partition in a restore point. The filter needs two passes over
@@ -26,6 +26,14 @@ package struct CommittedRecordFilter: Sendable {
             else { continue }
             aborted[batch.producerID, default: []].append(first..<batch.baseOffset)
         }
+    }
+
+    /// Aborts the open transactions at offsets that are lost, because their markers may be lost too.
+    package mutating func abortTransactions(before lost: Offset) {
+        for (producer, first) in open where first < lost {
+            aborted[producer, default: []].append(first..<lost)
+        }
+        open = [:]
     }
 
     /// Returns the batches of a chunk that a `read_committed` consumer receives, in the second pass.

@@ -10,7 +10,9 @@ package struct OffsetCoverage: Sendable {
     package private(set) var state = BackupState()
     /// For each log, the contiguous range of offsets that ends with the log's newest chunk.
     private var covered: [LogID: Range<Offset>] = [:]
-    private var hasStarted = false
+    /// Whether `state` is the state after the last object. False from a skipped object until the next checkpoint.
+    package private(set) var hasState = false
+    private var hasSkipped = false
 
     package init() {}
 
@@ -20,19 +22,23 @@ package struct OffsetCoverage: Sendable {
         max(0, sequence - 1) / BackupSession.checkpointInterval * BackupSession.checkpointInterval
     }
 
+    /// Skips an object whose manifest is unknown. The check continues at the next checkpoint.
+    package mutating func skipObject() { (hasState, hasSkipped) = (false, true) }
+
     /// Checks the chain's next object. The first object must be a checkpoint. If that object is not the first object
     /// of its chain, the check assumes that the chain is complete up to that object.
     ///
     /// - Parameter chunks: The chunks whose batches are checked too. The offsets come from the manifest.
     package mutating func check(_ manifest: ObjectManifest, chunks: [LogChunk]) throws(BackupError)
     {
-        guard hasStarted || manifest.isCheckpoint else {
+        for chunk in chunks { try checkBatches(of: chunk, in: manifest.name) }
+        guard hasState || manifest.isCheckpoint else {
+            if hasSkipped { return }
             throw .corrupt(manifest.name, "it does not hold the whole state")
         }
-        defer { hasStarted = true }
+        defer { hasState = true }
         try state.apply(manifest)
-        for chunk in chunks { try checkBatches(of: chunk, in: manifest.name) }
-        guard hasStarted || manifest.name.sequence == 0 else {
+        guard hasState || manifest.name.sequence == 0 else {
             covered = state.progress.mapValues { Offset.zero..<$0.position }
             return
         }

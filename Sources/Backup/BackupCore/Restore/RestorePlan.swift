@@ -125,8 +125,8 @@ package struct RestorePlan: Sendable {
     // MARK: Generated batches
 
     /// Returns the batches that the restore appends to a partition, starting at `offset`. For a partition from the
-    /// backup, these batches are the markers that end the open transactions. For a partition of `__consumer_offsets`,
-    /// these batches contain the committed offsets.
+    /// backup, these batches are the markers that end the open transactions, and the reservation of `SchemaIDs`.
+    /// For a partition of `__consumer_offsets`, these batches contain the committed offsets.
     package func closingBatches(
         of partition: Partition, at offset: Offset
     ) throws(BackupError) -> [SharedBytes] {
@@ -136,12 +136,21 @@ package struct RestorePlan: Sendable {
             guard let markers = partition.source?.cut.markers else {
                 return try offsetBatches(groupOffsets[partition.name.partition] ?? [], epoch)
             }
-            return try markers.enumerated().map { index, marker in
-                var batch = try RecordBatchView(
-                    RecordBatchBuilder.endTransaction(
-                        EndTransactionMarker(isCommit: marker.isCommit, coordinatorEpoch: 0),
-                        producerID: marker.producerID, producerEpoch: marker.producerEpoch,
-                        timestamp: point.time))
+            var batches = markers.map { marker in
+                RecordBatchBuilder.endTransaction(
+                    EndTransactionMarker(isCommit: marker.isCommit, coordinatorEpoch: 0),
+                    producerID: marker.producerID, producerEpoch: marker.producerEpoch,
+                    timestamp: point.time)
+            }
+            if partition.name == TopicPartition(SchemaIDs.topic, 0) {
+                var batch = RecordBatchBuilder()
+                for (key, value) in point.schemaIDReservations {
+                    batch.append(timestamp: point.time, key: key, value: value)
+                }
+                batches.append(try batch.finish())
+            }
+            return try batches.enumerated().map { index, bytes in
+                var batch = try RecordBatchView(bytes)
                 batch.stamp(baseOffset: offset + Int64(index))
                 batch.stamp(partitionLeaderEpoch: epoch)
                 return batch.bytes

@@ -20,19 +20,37 @@ package struct RestoreVerdict: Sendable {
     package let topics: [Topic]
     /// The events that have removed records, oldest first. A restore needs the operator's consent to each loss.
     package let losses: [BackupTimeline.Event]
+    /// The partitions that the backup could not read for this point, in ascending order.
+    package let unreadPartitions: [(partition: TopicPartition, unread: UnreadPartition)]
+    /// The offsets that damaged objects have lost, as far as the caller has read the objects.
+    package var lostRanges: [LostRange] = []
+    private let selection: Set<Identifier>?
     /// Messages for the user that describe what the backup does not know. They do not stop a restore.
     package let warnings: [String]
 
-    /// - Parameter topic: The only topic to restore, or nil for all topics.
-    package init(_ point: RestorePoint, topic: Identifier? = nil) {
-        let partitions = point.state.partitionsByTopic.filter { topic == nil || $0.key == topic }
+    /// The topics whose loss the operator must accept, in ascending order. An empty name stands for the losses that
+    /// the timeline does not list.
+    package var topicsWithLosses: [Identifier] {
+        let unread = unreadPartitions.filter { !$0.unread.wasEmpty }.map(\.partition.topic)
+        let selected = unread.filter { selection?.contains($0) ?? true }
+        return Set(losses.map(\.topic) + selected + lostRanges.map(\.partition.topic)).sorted()
+    }
+
+    /// - Parameter selection: The topics to restore, or nil for all topics.
+    package init(_ point: RestorePoint, topics selection: Set<Identifier>? = nil) {
+        self.selection = selection
+        func isSelected(_ topic: Identifier) -> Bool { selection?.contains(topic) ?? true }
+        let partitions = point.state.partitionsByTopic.filter { isSelected($0.key) }
+        unreadPartitions = point.state.unreadPartitions.sorted { $0.key < $1.key }
+            .filter { isSelected($0.key.topic) || $0.key.topic == TopicSelection.offsetsTopic }
+            .map { (partition: $0.key, unread: $0.value) }
         topics = partitions.sorted { $0.key < $1.key }.map {
             Topic(name: $0.key, partitionCount: $0.value.count, offsetCount: $0.value.offsetCount)
         }
         let events = point.state.timeline.events
         losses = events.filter {
             $0.isLoss(at: point.manifest.newestClockTime)
-                && (topic == nil || $0.topic == topic || $0.kind == .unlistedLosses)
+                && (isSelected($0.topic) || $0.kind == .unlistedLosses)
         }
         var warnings = point.state.omissions
         let configs = point.settings.topicConfigs

@@ -1,4 +1,5 @@
 package import BackupCore
+internal import ClientRuntime
 package import Model
 internal import TextFormats
 
@@ -12,30 +13,36 @@ package struct LocatedPoint: Sendable {
 
     /// Returns the total size in bytes of the objects with the given sequence numbers.
     package func size(of sequences: Range<Int64>) -> Int64 {
-        sequences.reduce(0) { $0 + chain.sizes[Int($1)] }
+        chain.sequences(in: sequences).reduce(0) { $0 + (chain.sizes[$1] ?? 0) }
     }
 }
 
-extension BackupLocation {
-    /// Reads the manifest of a chain's last object. If an object is missing, the chain ends before that object.
-    package func head(of chain: ChainListing, then: @escaping Completion<ObjectManifest>) {
-        let name = chain.name(max(0, Int64(chain.sizes.count) - 1))
-        load(name) { result in
-            switch result {
-            case .success(let object): then(.success(object.manifest))
-            case .failure(let error): explain(error, at: name) { then(.failure($0)) }
-            }
-        }
-    }
+/// The result of reading a chain.
+package struct ChainReport: Sendable {
+    package let coverage: OffsetCoverage
+    /// The manifest of the last readable object.
+    package let head: ObjectManifest?
+    package let damages: [ObjectDamage]
+}
 
-    /// Rebuilds the state after an object, by applying all manifests from the preceding checkpoint on.
-    package func state(
+extension BackupLocation {
+    /// Rebuilds the state after an object, by applying all manifests from the preceding checkpoint on. The result also
+    /// has the error of the first damaged object among these objects, if the state does not depend on that object.
+    func state(
         after manifest: ObjectManifest, of chain: ChainListing,
-        then: @escaping Completion<BackupState>
+        then: @escaping Completion<(state: BackupState, damage: ObjectDamage?)>
     ) {
         let sequence = manifest.name.sequence
         let scan = ObjectScan(sequence..<sequence + 1, of: chain, in: self)
-        scan.next { result in then(result.map { _ in scan.coverage.state }) }
+        scan.chainID = manifest.chainID
+        scan.next { result in
+            guard case .success = result else { return then(result.noValue()) }
+            guard !scan.coverage.hasState else {
+                return then(.success((scan.coverage.state, scan.damages.first)))
+            }
+            let damage = scan.damages.first ?? ObjectDamage(manifest.name, .missing(manifest.name))
+            explain(damage.error, at: damage.object) { then(.failure($0)) }
+        }
     }
 
     /// Reads all objects of a chain before the sequence number `end`, and checks their offsets and record batches.
@@ -43,16 +50,16 @@ extension BackupLocation {
     /// - Parameter onProgress: Receives the size in bytes of each object that has been checked.
     package func verify(
         _ chain: ChainListing, before end: Int64, onProgress: @escaping (Int64) -> Void,
-        then: @escaping Completion<(coverage: OffsetCoverage, head: ObjectManifest?)>
+        then: @escaping Completion<ChainReport>
     ) {
         let scan = ObjectScan(0..<end, of: chain, in: self, chunks: { _ in true })
         scan.checksBatches = true
         var head: ObjectManifest?
         scan.forEach { object throws(BackupError) in
             head = object.manifest
-            onProgress(chain.sizes[Int(object.manifest.name.sequence)])
+            onProgress(object.size)
         } then: {
-            then($0.map { (coverage: scan.coverage, head: head) })
+            then($0.map { ChainReport(coverage: scan.coverage, head: head, damages: scan.damages) })
         }
     }
 
@@ -103,7 +110,7 @@ extension BackupLocation {
                 let error = BackupError("\(time.iso8601) is after the end of the backup.")
                 return then(.failure(error.naming(nearestPoint: newest)))
             }
-            search(chain, for: time ?? newest, in: 0...head.newestPointSequence) { result in
+            search(chain, for: time ?? newest, in: 0...head.name.sequence) { result in
                 guard case .success(let found) = result, let time, time != found.point.time else {
                     return then(result)
                 }
@@ -159,48 +166,75 @@ extension BackupLocation {
         then: @escaping (ObjectManifest?, _ damage: BackupError?) -> Void
     ) {
         var intact: ObjectManifest?
-        var damage = chain.missingObject.map(BackupError.missing)
-        var candidates = 0..<min(end, Int64(chain.sizes.count))
-        // Try the last object first. If that object is unreadable, continue with a binary search, because many objects
-        // may have a newer format.
-        func examine(_ sequence: Int64) {
-            guard !candidates.isEmpty else { return then(intact, damage) }
-            load(chain.name(sequence)) { result in
+        var damage: (sequence: Int64, error: BackupError)?
+        var candidates = chain.sequences(in: 0..<end)
+        // Try the last objects first. If these objects are unreadable, continue with a binary search, because many
+        // objects may have a newer format.
+        func examine(failures: Int) {
+            guard !candidates.isEmpty else {
+                let next = (intact?.name.sequence ?? -1) + 1
+                return then(
+                    intact,
+                    damage.map { $0.sequence == next ? $0.error : .missing(chain.name(next)) })
+            }
+            let index =
+                failures < Self.linearStepsMax
+                ? candidates.endIndex - 1 : (candidates.startIndex + candidates.endIndex) / 2
+            load(chain.name(candidates[index])) { result in
                 switch result {
                 case .success(let object):
-                    (intact, candidates) = (object.manifest, sequence + 1..<candidates.upperBound)
+                    (intact, candidates) = (object.manifest, candidates[(index + 1)...])
                 case .failure(let error):
                     guard error.isUnreadableObject else { return then(nil, error) }
-                    (damage, candidates) = (error, candidates.lowerBound..<sequence)
+                    (damage, candidates) = ((candidates[index], error), candidates[..<index])
                 }
-                examine((candidates.lowerBound + candidates.upperBound) / 2)
+                examine(failures: failures + 1)
             }
         }
-        examine(candidates.upperBound - 1)
+        examine(failures: 0)
     }
 
-    /// Adds advice to the error for an unreadable object. The advice names the newest restore point before that object,
-    /// which may be in an earlier chain. The error is returned unchanged if it has another cause, or if the store fails
-    /// during the search.
-    func explain(_ error: BackupError, at name: ObjectName, then: @escaping (BackupError) -> Void) {
-        guard error.isUnreadableObject else { return then(error) }
+    /// The number of unreadable objects at the end of a chain that are tried one by one.
+    private static let linearStepsMax = 16
+
+    /// Finds the time of the newest restore point that precedes the object `name` and all missing objects of its chain.
+    /// That point may be in an earlier chain. The time is `.none` if there is no such point.
+    func nearestPoint(before name: ObjectName, then: @escaping Completion<Timestamp>) {
         func examine(_ chains: ArraySlice<ChainListing>) {
-            guard let chain = chains.last else { return then(error.naming(nearestPoint: .none)) }
-            let end = chain.number == name.chain ? name.sequence : .max
+            guard let chain = chains.last else { return then(.success(.none)) }
+            let end = min(
+                chain.number == name.chain ? name.sequence : .max,
+                chain.missingObject?.sequence ?? .max)
             newestIntactManifest(of: chain, before: end) { head, damage in
-                guard damage?.isUnreadableObject ?? true else { return then(error) }
+                if let damage, !damage.isUnreadableObject { return then(.failure(damage)) }
                 guard let head, head.pointCount > 0 else { return examine(chains.dropLast()) }
-                then(error.naming(nearestPoint: head.newestPointTime))
+                then(.success(head.newestPointTime))
             }
         }
         listChains { result in
-            guard case .success(let chains) = result else { return then(error) }
+            guard case .success(let chains) = result else { return then(result.noValue()) }
             examine(chains.prefix { $0.number <= name.chain })
         }
     }
 
-    /// Uses binary search to find the last object whose newest point is not after `time`. A damaged object is treated
-    /// as being after `time`, because no restore point after a damaged object can be restored.
+    /// Adds advice to the error for an unreadable object. The advice names the newest restore point before that object.
+    /// The error is returned unchanged if it has another cause, or if the store fails during the search.
+    package func explain(
+        _ error: BackupError, at name: ObjectName, then: @escaping (BackupError) -> Void
+    ) {
+        guard error.isUnreadableObject else { return then(error) }
+        nearestPoint(before: name) { then($0.value.map(error.naming(nearestPoint:)) ?? error) }
+    }
+
+    /// Returns the error with which a restore stops at offsets whose loss the operator has not accepted.
+    package func explain(_ lost: LostRange, then: @escaping (BackupError) -> Void) {
+        let advice = "To restore everything else, pass --accept-loss '\(lost.partition.topic)'."
+        let error = BackupError("\(lost.sentence) \(advice)", kind: .damagedObject)
+        explain(error, at: lost.damage.object, then: then)
+    }
+
+    /// Uses binary search to find the last readable object whose newest point is not after `time`. Fails if the next
+    /// object is damaged, because that object may have the requested point.
     ///
     /// - Parameter key: The time by which the objects in `range` are ordered.
     private func search(
@@ -208,41 +242,53 @@ extension BackupLocation {
         by key: KeyPath<ObjectManifest, Timestamp> = \.newestPointTime,
         in range: ClosedRange<Int64>, then: @escaping Completion<LocatedPoint>
     ) {
-        func examine(_ range: ClosedRange<Int64>, damage: BackupError?) {
-            let middle = (range.lowerBound + range.upperBound + 1) / 2
-            load(chain.name(middle)) { result in
+        var candidates = chain.sequences(in: Range(range))
+        var found: ObjectManifest?
+        var damages: [Int64: BackupError] = [:]
+        func finish() {
+            let next = chain.name(found.map { $0.name.sequence + 1 } ?? range.lowerBound)
+            let isMissing = range.contains(next.sequence) && chain.sizes[next.sequence] == nil
+            let damage = isMissing ? .missing(next) : damages[next.sequence]
+            guard let found, found.pointCount > 0, damage == nil || found[keyPath: key] == time
+            else {
+                return explain(damage ?? .missing(next), at: next) { then(.failure($0)) }
+            }
+            loadPoint(found.newestPointSequence, of: chain, then: then)
+        }
+        func examine() {
+            guard !candidates.isEmpty else { return finish() }
+            let index = (candidates.startIndex + candidates.endIndex) / 2
+            load(chain.name(candidates[index])) { result in
                 switch result {
-                case .success(let object) where range.count == 1:
-                    let manifest = object.manifest
-                    if let damage, manifest[keyPath: key] != time {
-                        return then(.failure(damage.naming(nearestPoint: manifest.newestPointTime)))
-                    }
-                    loadPoint(manifest.newestPointSequence, of: chain, then: then)
                 case .success(let object) where object.manifest[keyPath: key] <= time:
-                    examine(middle...range.upperBound, damage: damage)
-                case .success: examine(range.lowerBound...middle - 1, damage: nil)
-                case .failure(let error) where error.isUnreadableObject && range.count > 1:
-                    examine(range.lowerBound...middle - 1, damage: error)
+                    (found, candidates) = (object.manifest, candidates[(index + 1)...])
+                case .success: candidates = candidates[..<index]
                 case .failure(let error):
-                    explain(error, at: chain.name(middle)) { then(.failure($0)) }
+                    guard error.isUnreadableObject else { return then(.failure(error)) }
+                    damages[candidates.remove(at: index)] = error
                 }
+                examine()
             }
         }
-        examine(range, damage: nil)
+        examine()
     }
 
     /// Loads the restore point of the object with this sequence number.
     package func loadPoint(
         _ sequence: Int64, of chain: ChainListing, then: @escaping Completion<LocatedPoint>
     ) {
-        load(chain.name(max(sequence, 0))) { result in
-            guard case .success(let object) = result else { return then(result.noValue()) }
-            state(after: object.manifest, of: chain) { state in
-                then(
-                    Result { () throws(BackupError) in
-                        LocatedPoint(
-                            point: try RestorePoint(object.manifest, state.get()), chain: chain)
-                    })
+        let name = chain.name(max(sequence, 0))
+        load(name) { result in
+            switch result {
+            case .failure(let error): explain(error, at: name) { then(.failure($0)) }
+            case .success(let object):
+                state(after: object.manifest, of: chain) { loaded in
+                    then(
+                        Result { () throws(BackupError) in
+                            let point = try RestorePoint(object.manifest, loaded.get().state)
+                            return LocatedPoint(point: point, chain: chain)
+                        })
+                }
             }
         }
     }

@@ -6,14 +6,21 @@ package import Ports
 /// The objects of one chain, according to a listing of the store.
 package struct ChainListing: Sendable {
     package let number: Int64
-    /// The size in bytes of each object before the first missing object.
-    package fileprivate(set) var sizes: [Int64] = []
-    /// The sequence number of the last object. If an earlier object is missing, `sizes` has no entry for this number.
-    package fileprivate(set) var lastSequence: Int64 = -1
-
+    /// The sequence numbers of the objects that exist, in ascending order.
+    package fileprivate(set) var sequences: [Int64] = []
+    /// The size in bytes of each object that exists, by sequence number.
+    package fileprivate(set) var sizes: [Int64: Int64] = [:]
     /// The first object that is missing although later objects exist.
-    package var missingObject: ObjectName? {
-        lastSequence >= sizes.count ? name(Int64(sizes.count)) : nil
+    package fileprivate(set) var missingObject: ObjectName?
+
+    package var lastSequence: Int64 { sequences.last ?? -1 }
+
+    package var totalSize: Int64 { sizes.values.reduce(0, +) }
+
+    /// Returns the sequence numbers in `range` whose objects exist.
+    func sequences(in range: Range<Int64>) -> ArraySlice<Int64> {
+        let start = sequences.firstIndexAfter { $0 >= range.lowerBound }
+        return sequences[start..<sequences.firstIndexAfter { $0 >= range.upperBound }]
     }
 
     package func name(_ sequence: Int64) -> ObjectName {
@@ -24,7 +31,12 @@ package struct ChainListing: Sendable {
 /// A manifest together with the requested chunks of its object.
 package struct LoadedObject: Sendable {
     package let manifest: ObjectManifest
-    package let chunks: [LogChunk]
+    package fileprivate(set) var chunks: [LogChunk] = []
+    /// The errors of the requested chunks that are corrupt, by index. `chunks` omits the corrupt chunks.
+    fileprivate(set) var corruptChunks: [Int: BackupError] = [:]
+
+    /// The error of the first corrupt chunk.
+    var damage: BackupError? { corruptChunks.min { $0.key < $1.key }?.value }
 }
 
 /// The location of a backup in an object store. Its methods run on `loop` and retry failed requests. The methods in
@@ -112,8 +124,12 @@ package struct BackupLocation: Sendable {
         guard let name = ObjectName(key: object.key) else { return }
         if chains.last?.number != name.chain { chains.append(ChainListing(number: name.chain)) }
         let index = chains.count - 1
-        if name.sequence == chains[index].sizes.count { chains[index].sizes.append(object.size) }
-        chains[index].lastSequence = name.sequence
+        let expected = chains[index].name(chains[index].lastSequence + 1)
+        if name != expected, chains[index].missingObject == nil {
+            chains[index].missingObject = expected
+        }
+        chains[index].sequences.append(name.sequence)
+        chains[index].sizes[name.sequence] = object.size
     }
 
     /// Reads a range of an object. The result is shorter than the range if the object ends earlier.
@@ -124,7 +140,8 @@ package struct BackupLocation: Sendable {
         }
     }
 
-    /// Reads an object's manifest and the chunks that `filter` selects, and checks their checksums.
+    /// Reads an object's manifest and the chunks that `filter` selects, and checks their checksums. A corrupt
+    /// manifest is a failure, whereas a corrupt chunk is reported in the result.
     package func load(
         _ name: ObjectName, chunks filter: @escaping ChunkFilter = { _ in false },
         then: @escaping Completion<LoadedObject>
@@ -156,23 +173,23 @@ package struct BackupLocation: Sendable {
         _ filter: ChunkFilter, then: @escaping Completion<LoadedObject>
     ) {
         let reads = manifest.reads(from: manifestEnd, bytesMax: Self.readBytesMax, of: filter)
-        guard !reads.isEmpty else {
-            return then(.success(LoadedObject(manifest: manifest, chunks: [])))
-        }
+        var object = LoadedObject(manifest: manifest)
+        guard !reads.isEmpty else { return then(.success(object)) }
         var results = [Result<[LogChunk], BackupError>](repeating: .success([]), count: reads.count)
         var pendingCount = reads.count
         for (number, part) in reads.enumerated() {
             let decode: Completion<SharedBytes> = { bytes in
                 results[number] = Result { () throws(BackupError) in
-                    try codec.chunks(part.indexes, of: manifest, start: start, in: bytes.get())
+                    try codec.chunks(part.indexes, of: manifest, start: start, in: bytes.get()) {
+                        object.corruptChunks[$0] = $1
+                    }
                 }
                 pendingCount -= 1
                 guard pendingCount == 0 else { return }
                 then(
                     Result { () throws(BackupError) in
-                        var chunks: [LogChunk] = []
-                        for result in results { chunks += try result.get() }
-                        return LoadedObject(manifest: manifest, chunks: chunks)
+                        for result in results { object.chunks += try result.get() }
+                        return object
                     })
             }
             if part.range.upperBound <= start.count {

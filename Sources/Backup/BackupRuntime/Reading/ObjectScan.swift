@@ -1,10 +1,32 @@
-internal import BackupCore
+package import BackupCore
 internal import Model
 
-/// A reader of consecutive objects of a chain. The scan reads ahead, and returns the objects in order.
+/// An object that a scan has read.
+package struct ScannedObject: Sendable {
+    package enum Part: Sendable {
+        case records(LogChunk)
+        case lost(LostRange)
+
+        fileprivate var start: Offset {
+            switch self {
+            case .records(let chunk): chunk.offsets.lowerBound
+            case .lost(let range): range.offsets.lowerBound
+            }
+        }
+    }
+
+    package let manifest: ObjectManifest
+    /// The requested chunks, and the offsets that damaged objects have lost. The parts of a log are in offset order.
+    package let parts: [Part]
+    /// The size of the object in bytes.
+    package let size: Int64
+}
+
+/// A reader of consecutive objects of a chain. The scan reads ahead, and returns the readable objects in order.
 ///
-/// Every scan checks that no offset is missing, so a restore rejects the same holes as `backup verify`. For that check,
-/// the scan also reads the manifests from the preceding checkpoint on.
+/// Every scan checks that each object continues the offsets of the previous object, so a restore rejects the same holes
+/// as `backup verify`. For that check, the scan also reads the manifests from the preceding checkpoint on. The scan
+/// continues after a damaged object, and fails only if a restore needs offsets of that object (decision 0366).
 package final class ObjectScan {
     /// The limits on the number and total size of the objects that are read ahead. A single object may exceed the size
     /// limit.
@@ -13,45 +35,60 @@ package final class ObjectScan {
 
     /// Whether the scan also checks the record batches of the chunks that it reads.
     var checksBatches = false
+    /// The ID that all objects must have. Without a selection, the default is the ID of the first readable object.
+    var chainID: UUID?
+    /// Returns whether the scan continues although these offsets of its selection are lost.
+    package var acceptsLoss: (LostRange) -> Bool = { _ in false }
     /// The result of checking the objects up to the last returned object.
     private(set) var coverage = OffsetCoverage()
-    private let firstReturned: Int64
+    private(set) var damages: [ObjectDamage] = []
+    private let range: Range<Int64>
     private let location: BackupLocation
     private let chain: ChainListing
     private let filter: BackupLocation.ChunkFilter
-    private var remaining: Range<Int64>
-    private var nextToRequest: Int64
+    private var selection: RestoreSelection?
+    private var remaining: ArraySlice<Int64>
+    private var unrequested: ArraySlice<Int64>
+    private var expectedSequence: Int64
+    /// The objects since the last readable object whose manifests cannot be read.
+    private var unreadable: [ObjectDamage] = []
     private var readAheadBytes: Int64 = 0
     private var loaded: [Int64: Result<LoadedObject, BackupError>] = [:]
-    private var waiter: BackupLocation.Completion<LoadedObject?>?
-    private var chainID: UUID?
+    private var waiter: BackupLocation.Completion<ScannedObject?>?
 
-    /// - Parameter sequences: The sequence numbers of the objects to read. All these objects must precede the chain's
-    ///   first missing object.
+    /// - Parameters:
+    ///   - sequences: The sequence numbers of the objects to read. The last of these objects must exist.
+    ///   - selection: The offsets that a restore needs. The last object must complete the restore point.
     package init(
         _ sequences: Range<Int64>, of chain: ChainListing, in location: BackupLocation,
+        selection: RestoreSelection? = nil,
         chunks filter: @escaping BackupLocation.ChunkFilter = { _ in false }
     ) {
-        self.location = location
-        self.chain = chain
-        self.filter = filter
-        firstReturned = sequences.lowerBound
-        nextToRequest = OffsetCoverage.checkpoint(before: firstReturned)
-        remaining = sequences.isEmpty ? sequences : nextToRequest..<sequences.upperBound
+        (self.location, self.chain, self.filter) = (location, chain, filter)
+        (self.selection, chainID, range) = (selection, selection?.chainID, sequences)
+        expectedSequence = OffsetCoverage.checkpoint(before: sequences.lowerBound)
+        remaining =
+            sequences.isEmpty ? [] : chain.sequences(in: expectedSequence..<sequences.upperBound)
+        unrequested = remaining
     }
 
-    /// Returns the next object, or nil after the last object. The error for a damaged object names the newest restore
-    /// point before that object.
-    package func next(then: @escaping BackupLocation.Completion<LoadedObject?>) {
-        guard !remaining.isEmpty else { return then(.success(nil)) }
-        waiter = then
-        readAhead()
-        deliver()
+    /// Returns the next readable object, or nil after the last object. The error for a damaged object names the newest
+    /// restore point before that object.
+    package func next(then: @escaping BackupLocation.Completion<ScannedObject?>) {
+        guard remaining.isEmpty else {
+            waiter = then
+            readAhead()
+            return deliver()
+        }
+        guard let last = unreadable.last else { return then(.success(nil)) }
+        recordUnknownObjects()
+        guard selection != nil else { return then(.success(nil)) }
+        location.explain(last.error, at: last.object) { then(.failure($0)) }
     }
 
     /// Passes each remaining object to `body`, and stops at the first error.
     func forEach(
-        _ body: @escaping (LoadedObject) throws(BackupError) -> Void,
+        _ body: @escaping (ScannedObject) throws(BackupError) -> Void,
         then: @escaping BackupLocation.Completion<Void>
     ) {
         next { [self] result in
@@ -66,16 +103,13 @@ package final class ObjectScan {
     }
 
     private func readAhead() {
-        while nextToRequest < remaining.upperBound,
-            nextToRequest - remaining.lowerBound < Self.readAheadCountMax,
-            readAheadBytes < Self.readAheadBytesMax
+        while remaining.count - unrequested.count < Self.readAheadCountMax,
+            readAheadBytes < Self.readAheadBytesMax, let sequence = unrequested.popFirst()
         {
-            let sequence = nextToRequest
-            nextToRequest += 1
-            readAheadBytes += chain.sizes[Int(sequence)]
-            let isReturned = sequence >= firstReturned
-            let selection: BackupLocation.ChunkFilter = { [filter] in isReturned && filter($0) }
-            location.load(chain.name(sequence), chunks: selection) { [self] in
+            readAheadBytes += chain.sizes[sequence] ?? 0
+            let isReturned = range.contains(sequence)
+            let selected: BackupLocation.ChunkFilter = { [filter] in isReturned && filter($0) }
+            location.load(chain.name(sequence), chunks: selected) { [self] in
                 loaded[sequence] = $0
                 deliver()
             }
@@ -83,22 +117,102 @@ package final class ObjectScan {
     }
 
     private func deliver() {
-        let sequence = remaining.lowerBound
-        guard let then = waiter, let result = loaded.removeValue(forKey: sequence) else { return }
+        guard let then = waiter, let sequence = remaining.first,
+            let result = loaded.removeValue(forKey: sequence)
+        else { return }
         waiter = nil
         remaining.removeFirst()
-        readAheadBytes -= chain.sizes[Int(sequence)]
+        readAheadBytes -= chain.sizes[sequence] ?? 0
+        noteMissingObjects(before: sequence)
         do throws(BackupError) {
-            let object = try result.get()
-            guard object.manifest.chainID == chainID ?? object.manifest.chainID else {
-                throw .corrupt(object.manifest.name, "it belongs to another backup")
+            guard let object = try readable(result, at: sequence) else { return next(then: then) }
+            try check(object)
+            guard range.contains(sequence) else { return next(then: then) }
+            let lost = try lostRanges(in: object)
+            if let rejected = lost.first(where: { !acceptsLoss($0) }) {
+                return location.explain(rejected) { then(.failure($0)) }
             }
-            chainID = object.manifest.chainID
-            try coverage.check(object.manifest, chunks: checksBatches ? object.chunks : [])
-            guard sequence >= firstReturned else { return next(then: then) }
-            then(.success(object))
+            var parts = object.chunks.map(ScannedObject.Part.records)
+            if !lost.isEmpty {
+                parts = (parts + lost.map { .lost($0) }).sorted { $0.start < $1.start }
+            }
+            let size = chain.sizes[sequence] ?? 0
+            then(.success(ScannedObject(manifest: object.manifest, parts: parts, size: size)))
         } catch {
             location.explain(error, at: chain.name(sequence)) { then(.failure($0)) }
         }
+    }
+
+    // MARK: Damage
+
+    /// Notes the objects that the listing lacks. The last missing object is noted separately, because the next object
+    /// has a copy of its manifest.
+    private func noteMissingObjects(before sequence: Int64) {
+        defer { expectedSequence = sequence + 1 }
+        guard expectedSequence < sequence else { return }
+        let (first, last) = (chain.name(expectedSequence), chain.name(sequence - 1))
+        if first != last {
+            let error = BackupError(
+                "The objects \(first) to \(last) are missing.", kind: .damagedObject)
+            unreadable.append(ObjectDamage(first, error))
+        }
+        unreadable.append(ObjectDamage(last, .missing(last)))
+    }
+
+    /// Returns a loaded object, or notes the damage and returns nil.
+    private func readable(_ result: Result<LoadedObject, BackupError>, at sequence: Int64)
+        throws(BackupError) -> LoadedObject?
+    {
+        do throws(BackupError) {
+            let object = try result.get()
+            chainID = chainID ?? object.manifest.chainID
+            guard object.manifest.chainID == chainID else {
+                throw .corrupt(object.manifest.name, "it belongs to another backup")
+            }
+            return object
+        } catch {
+            guard error.kind == .damagedObject else { throw error }
+            unreadable.append(ObjectDamage(chain.name(sequence), error))
+            return nil
+        }
+    }
+
+    private func check(_ object: LoadedObject) throws(BackupError) {
+        if let last = unreadable.last, let copy = try object.manifest.previous() {
+            unreadable.removeLast()
+            recordUnknownObjects()
+            try coverage.check(copy, chunks: [])
+            record(last.error, in: last.object, chunks: copy.chunks)
+        }
+        recordUnknownObjects()
+        try coverage.check(object.manifest, chunks: checksBatches ? object.chunks : [])
+        if let error = object.damage {
+            let chunks = object.corruptChunks.keys.map { object.manifest.chunks[$0] }
+            record(error, in: object.manifest.name, chunks: chunks)
+        }
+    }
+
+    private func recordUnknownObjects() {
+        for damage in unreadable {
+            coverage.skipObject()
+            record(damage.error, in: damage.object, chunks: nil)
+        }
+        unreadable = []
+    }
+
+    private func record(_ error: BackupError, in name: ObjectName, chunks: [ObjectManifest.Chunk]?)
+    {
+        let state = coverage.hasState ? coverage.state : nil
+        let damage = ObjectDamage(name, error, chunks: chunks, state: state)
+        damages.append(damage)
+        selection?.receive(damage)
+    }
+
+    private func lostRanges(in object: LoadedObject) throws(BackupError) -> [LostRange] {
+        let manifest = object.manifest
+        let chunks = manifest.chunks.indices.filter { object.corruptChunks[$0] == nil }
+        return try selection?.receive(
+            chunks.map { manifest.chunks[$0] }, of: manifest.name,
+            isLast: manifest.name.sequence == range.upperBound - 1) ?? []
     }
 }

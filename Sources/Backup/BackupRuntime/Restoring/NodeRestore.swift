@@ -4,6 +4,7 @@ internal import InternalRecords
 internal import LogStorage
 internal import Model
 internal import Ports
+internal import ProducerState
 internal import Records
 internal import TextFormats
 
@@ -22,6 +23,8 @@ package final class NodeRestore {
     /// The number of bytes that are read between two updates of the progress file. A resumed restore repeats at most
     /// this much work.
     package var checkpointBytes: Int64 = 1 << 30
+    /// Returns whether the restore continues although damaged objects have lost these offsets.
+    package var acceptsLoss: (LostRange) -> Bool = { _ in false }
     /// The partitions that this node stores.
     package let partitions: [RestorePlan.Partition]
     private let plan: RestorePlan
@@ -32,9 +35,11 @@ package final class NodeRestore {
     private var replicas: [LogID: Replica] = [:]
     private var locks: [any DirectoryLock] = []
     private var bytesSinceCheckpoint: Int64 = 0
-    /// The sequence number of the first object that has batches beyond the restore point. A subsequent restore to a
-    /// later point starts at this object.
+    /// The sequence number of the first object that is damaged or has batches beyond the restore point. A subsequent
+    /// restore starts at this object.
     private var firstUnfinishedObject: Int64?
+    /// The first lost offset of each log. A subsequent restore starts there, because the object may have been repaired.
+    private var firstLostOffsets: [LogID: Offset] = [:]
     /// The time of the newest restore point in the objects that have been written to the logs.
     private var writtenPointTime = Timestamp.none
 
@@ -80,15 +85,14 @@ package final class NodeRestore {
         return (partitions.isEmpty ? end : progress.nextSequence)..<end
     }
 
-    /// A filter that selects the chunks that the node's logs do not contain yet.
-    package var neededChunks: BackupLocation.ChunkFilter {
-        var needs: [LogID: (RestorePoint.Partition, from: Offset)] = [:]
-        for partition in partitions {
-            guard let source = partition.source else { continue }
-            needs[source.id] = (source, progress.logs[partition.name.description]?.end ?? .zero)
+    /// The offsets that the node's logs do not contain yet.
+    package var selection: RestoreSelection {
+        let sources = partitions.compactMap(\.source)
+        var restored: [LogID: Offset] = [:]
+        for source in sources {
+            restored[source.id] = progress.logs[source.log.partition.description]?.end
         }
-        return { [needs] chunk in needs[chunk.log].map { $0.0.needs(chunk, from: $0.from) } ?? false
-        }
+        return RestoreSelection(sources, of: plan.point, restored: restored)
     }
 
     /// Restores the logs.
@@ -100,7 +104,11 @@ package final class NodeRestore {
         onProgress: @escaping (Int64) -> Void, format: @escaping () throws(BackupError) -> Void,
         then: @escaping BackupLocation.Completion<Void>
     ) {
-        let scan = ObjectScan(sequences, of: source.chain, in: location, chunks: neededChunks)
+        let selection = selection
+        let scan = ObjectScan(sequences, of: source.chain, in: location, selection: selection) {
+            selection.needs($0)
+        }
+        scan.acceptsLoss = acceptsLoss
         func end(_ result: Result<Void, BackupError>) {
             for replica in replicas.values { replica.log.closeWithoutSync() }
             for lock in locks { lock.release() }
@@ -108,9 +116,9 @@ package final class NodeRestore {
         }
         do { try onDisk(openLogs) } catch { return end(.failure(error)) }
         scan.forEach { [self] object throws(BackupError) in
-            let size = source.chain.sizes[Int(object.manifest.name.sequence)]
-            try onDisk { try append(object, size: size) }
-            onProgress(size)
+            firstUnfinishedObject = firstUnfinishedObject ?? scan.damages.first?.object.sequence
+            try onDisk { try append(object) }
+            onProgress(object.size)
         } then: { [self] result in
             end(
                 Result { () throws(BackupError) in
@@ -191,17 +199,31 @@ package final class NodeRestore {
         return Replica(partition: partition, directory: directory, log: log)
     }
 
-    private func append(_ object: LoadedObject, size: Int64) throws {
-        guard object.manifest.chainID == plan.point.manifest.chainID else {
-            throw BackupError.corrupt(object.manifest.name, "it belongs to another backup")
-        }
-        for chunk in object.chunks {
-            guard let replica = replicas[chunk.log], let cut = replica.partition.source?.cut,
-                replica.log.logEndOffset < cut.offsets.upperBound
-            else { continue }
-            let batches = try chunk.batches(in: replica.log.logEndOffset..<cut.offsets.upperBound)
-            _ = try replica.log.append(replicated: batches, now: now)
-            try releaseFilesIfScarce(of: replica.log)
+    private func append(_ chunk: LogChunk) throws {
+        guard let replica = replicas[chunk.log], let cut = replica.partition.source?.cut,
+            replica.log.logEndOffset < cut.offsets.upperBound
+        else { return }
+        let batches = try chunk.batches(in: replica.log.logEndOffset..<cut.offsets.upperBound)
+        _ = try replica.log.append(replicated: batches, now: now)
+        try releaseFilesIfScarce(of: replica.log)
+    }
+
+    private func replace(_ lost: LostRange) throws {
+        guard let log = replicas[lost.log]?.log else { return }
+        firstLostOffsets[lost.log] = firstLostOffsets[lost.log] ?? lost.offsets.lowerBound
+        let open = (log.producers?.sortedEntries ?? []).filter { $0.transactionFirstOffset != nil }
+        let batches = try lost.replacementBatches(
+            aborting: open.map { ($0.producerID, $0.epoch) }, leaderEpoch: log.latestEpoch ?? .zero)
+        for batch in batches { _ = try log.append(replicated: batch, now: now) }
+        try releaseFilesIfScarce(of: log)
+    }
+
+    private func append(_ object: ScannedObject) throws {
+        for part in object.parts {
+            switch part {
+            case .records(let chunk): try append(chunk)
+            case .lost(let range): try replace(range)
+            }
         }
         let sequence = object.manifest.name.sequence
         let isUnfinished = object.manifest.chunks.contains { chunk in
@@ -211,7 +233,7 @@ package final class NodeRestore {
         }
         if isUnfinished { firstUnfinishedObject = firstUnfinishedObject ?? sequence }
         writtenPointTime = object.manifest.newestPointTime
-        bytesSinceCheckpoint += size
+        bytesSinceCheckpoint += object.size
         if bytesSinceCheckpoint >= checkpointBytes { try checkpoint(nextSequence: sequence + 1) }
     }
 
@@ -230,7 +252,7 @@ package final class NodeRestore {
             try replica.log.flush()
             try releaseFilesIfScarce(of: replica.log)
             progress.logs[replica.partition.name.description] = .init(
-                id: id, end: replica.log.logEndOffset)
+                id: id, end: firstLostOffsets[id] ?? replica.log.logEndOffset)
         }
         progress.nextSequence = firstUnfinishedObject ?? nextSequence
         try progress.write(in: directories.metadataDirectory, on: fileSystem)

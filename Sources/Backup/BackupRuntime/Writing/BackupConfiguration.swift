@@ -17,6 +17,8 @@ package struct BackupConfiguration: Sendable {
     package var objectBytes = 32 << 20
     /// The maximum age of the configs, ACLs and quotas in a restore point.
     package var settingsMaxAge = Duration.seconds(30)
+    /// The time for which a partition or a broker that fails can delay the restore points. Later points leave it out.
+    package var failureTimeout = Duration.seconds(10)
 
     package init() {}
 }
@@ -27,6 +29,15 @@ package enum BackupEvent: Sendable {
     case stored(ObjectName, size: Int)
     /// A restore point is durable. `omissions` describes what is missing from the restore point.
     case restorePoint(Timestamp, partitionCount: Int, omissions: [String])
+    /// A restore point is durable, but the partitions in `unread` could not be read for that point.
+    case partialPoint(Timestamp, partitionCount: Int, omissions: [String], unread: [TopicPartition])
+    /// The backup has found that it cannot read something, or that the store lacks a guarantee.
+    case omissions([String])
+    /// All objects of this restore point have been read back from the store.
+    case verified(Timestamp, chain: Int64)
+    /// An object is missing or corrupt, so a new chain replaces its chain. `intactPoint` is the time of the newest
+    /// restore point before the object, or `.none`.
+    case damaged(BackupError, chain: Int64, intactPoint: Timestamp)
     case notice(BackupSession.Notice)
     /// A step has failed and will be repeated.
     case retrying(BackupError)

@@ -8,10 +8,19 @@ internal import Ports
 ///
 /// When the first restore point of the current chain is as old as the retention period, the older chains are deleted
 /// and a new chain starts. The current chain continues until the new chain has its first restore point, so there is no
-/// period without restore points.
+/// period without restore points. A new chain also starts if an object of the current chain is damaged (decision 0366).
 package final class BackupService {
+    /// The longest pause between two chains that replace damaged chains. The pause limits the load on the cluster if
+    /// the store damages every chain.
+    private static let healingPauseMax = Duration.hours(1)
+
     private let context: ChainWriter.Context
     private var writers: [Int64: ChainWriter] = [:]
+    private var auditors: [Int64: ChainAuditor] = [:]
+    /// The highest chain number that exists or has been started.
+    private var newestChain: Int64 = 0
+    private var healingCount = 0
+    private var nextHealingTime = Instant.zero
     private var onEnd: BackupLocation.Completion<Void>?
     private var isDeleting = false
 
@@ -21,7 +30,10 @@ package final class BackupService {
         runtime: ClientRuntime, location: BackupLocation, onEvent: @escaping (BackupEvent) -> Void
     ) {
         context = ChainWriter.Context(
-            configuration, source: SourceCluster(client, runtime: runtime, selection: topics),
+            configuration,
+            source: SourceCluster(
+                client, runtime: runtime, selection: topics,
+                failureTimeout: configuration.failureTimeout),
             location: location,
             entropy: runtime.entropy, onEvent: onEvent)
     }
@@ -34,7 +46,8 @@ package final class BackupService {
         onEnd = then
         location.listChains { [self] result in
             guard case .success(let chains) = result else { return end(result.noValue()) }
-            chains.isEmpty ? startFirstChain() : resume(chains[...], sessions: [])
+            newestChain = chains.last?.number ?? 0
+            chains.isEmpty ? startFirstChain() : resume(chains[...], Resumption())
         }
     }
 
@@ -44,8 +57,7 @@ package final class BackupService {
     private func end(_ result: Result<Void, BackupError>) {
         guard let then = onEnd else { return }
         onEnd = nil
-        for writer in writers.values { writer.stop() }
-        writers = [:]
+        for chain in writers.keys.sorted() { stopChain(chain) }
         context.onEvent = { _ in }
         context.source.admin.close()
         then(result)
@@ -54,7 +66,7 @@ package final class BackupService {
     private func startFirstChain() {
         context.source.topology { [self] result in
             switch result {
-            case .success(let topology): startChain(1, clusterID: topology.clusterID)
+            case .success(let topology): startChain(after: 0, clusterID: topology.clusterID)
             case .failure(let error):
                 guard onEnd != nil, context.shouldRetry(after: error) else {
                     return end(.failure(error))
@@ -64,33 +76,55 @@ package final class BackupService {
         }
     }
 
+    // MARK: Resuming
+
+    /// The result of examining the existing chains, from the newest chain backward.
+    private struct Resumption {
+        var sessions: [BackupSession] = []
+        var clusterID: String?
+        var damage: ObjectDamage?
+    }
+
     /// Continues the last chain in `chains`. If that chain has no restore point yet, this method also continues the
-    /// preceding chain.
-    private func resume(_ chains: ArraySlice<ChainListing>, sessions: [BackupSession]) {
-        guard let chain = chains.last, sessions.last?.head.pointCount ?? 0 == 0 else {
-            return sessions.forEach(start)
-        }
-        if let missing = chain.missingObject { return end(damaged: .missing(missing)) }
-        location.head(of: chain) { [self] head in
-            guard case .success(let manifest) = head else { return end(damaged: head.error) }
-            loadSession(after: manifest, of: chain) { [self] loaded in
-                guard case .success(let session) = loaded else { return end(damaged: loaded.error) }
-                context.newestPoint = session.previousPoint
-                resume(chains.dropLast(), sessions: sessions + [session])
+    /// preceding chain. A damaged chain and the chains before it are not continued.
+    private func resume(_ chains: ArraySlice<ChainListing>, _ earlier: Resumption) {
+        guard let chain = chains.last, context.newestPoint == nil else { return start(earlier) }
+        var found = earlier
+        location.newestIntactManifest(of: chain) { [self] head, error in
+            let next = chain.name((head?.name.sequence ?? -1) + 1)
+            if let error, error.kind != .damagedObject {
+                return location.explain(error, at: next) { [self] in end(.failure($0)) }
+            }
+            found.clusterID = found.clusterID ?? head?.clusterID
+            found.damage =
+                found.damage ?? chain.missingObject.map { ObjectDamage($0, .missing($0)) }
+                ?? error.map { ObjectDamage(next, $0) }
+            guard let head else { return resume(chains.dropLast(), found) }
+            loadSession(after: head, of: chain) { [self] loaded in
+                switch loaded {
+                case .success(let (session, damage)):
+                    context.newestPoint = session.previousPoint
+                    found.damage = found.damage ?? damage
+                    if found.damage == nil { found.sessions.append(session) }
+                case .failure(let error):
+                    guard error.kind == .damagedObject else { return end(.failure(error)) }
+                    found.damage = found.damage ?? ObjectDamage(head.name, error)
+                }
+                resume(chains.dropLast(), found)
             }
         }
     }
 
     private func loadSession(
         after head: ObjectManifest, of chain: ChainListing,
-        then: @escaping BackupLocation.Completion<BackupSession>
+        then: @escaping BackupLocation.Completion<(BackupSession, ObjectDamage?)>
     ) {
         location.state(after: head, of: chain) { [self] loaded in
-            guard case .success(let state) = loaded else { return then(loaded.noValue()) }
+            guard case .success(let (state, damage)) = loaded else { return then(loaded.noValue()) }
             func finish(previousPoint: WrittenPoint?) {
                 var session = BackupSession(after: head, state: state)
                 session.previousPoint = previousPoint
-                then(.success(session))
+                then(.success((session, damage)))
             }
             guard head.pointCount > 0 else { return finish(previousPoint: nil) }
             guard !head.hasPoint else { return finish(previousPoint: WrittenPoint(head, state)) }
@@ -101,32 +135,94 @@ package final class BackupService {
         }
     }
 
-    private func end(damaged error: BackupError?) {
-        guard let error else { return }
-        let advice = "The backup cannot be continued. Start a new backup in another location."
-        end(.failure(error.kind == .damagedObject ? BackupError("\(error) \(advice)") : error))
+    private func start(_ found: Resumption) {
+        guard let damage = found.damage else { return found.sessions.forEach(start) }
+        guard let clusterID = found.clusterID else {
+            let advice =
+                "No object in \(location.url) can be read, so the backup cannot check that the location "
+                + "belongs to this cluster. Nothing was changed. Start a new backup in another location."
+            return end(.failure(BackupError("\(damage.error) \(advice)")))
+        }
+        report(damage.error, at: damage.object) { [self] in
+            found.sessions.forEach(start)
+            if found.sessions.isEmpty { startChain(after: newestChain, clusterID: clusterID) }
+        }
     }
 
-    private func startChain(_ number: Int64, clusterID: String) {
-        context.onEvent(.chainStarted(number))
+    // MARK: Chains
+
+    /// Starts the chain that follows `chain`, unless that chain has been started already.
+    private func startChain(after chain: Int64, clusterID: String) {
+        guard chain == newestChain else { return }
+        newestChain += 1
+        context.onEvent(.chainStarted(newestChain))
         let id = UUID.random { context.entropy.next() }
-        start(BackupSession(chain: number, chainID: id, clusterID: clusterID))
+        start(BackupSession(chain: newestChain, chainID: id, clusterID: clusterID))
     }
 
     private func start(_ session: BackupSession) {
         guard onEnd != nil else { return }
+        let (chain, clusterID) = (session.head.name.chain, session.head.clusterID)
         let writer = ChainWriter(session, context) { [self] result in
             guard case .success(let manifest) = result else { return end(result.noValue()) }
             pointWritten(manifest)
         }
-        writers[session.head.name.chain] = writer
+        writers[chain] = writer
         writer.start()
+        guard context.configuration.onceTimeout == nil else { return }
+        auditors[chain] = ChainAuditor(
+            session, in: location, interval: context.configuration.interval,
+            lastStored: { writer.lastStoredSequence },
+            onFinding: { [self] in receive($0, of: writer, clusterID: clusterID) })
+        auditors[chain]?.start()
     }
+
+    private func stopChain(_ chain: Int64) {
+        writers.removeValue(forKey: chain)?.stop()
+        auditors.removeValue(forKey: chain)?.stop()
+    }
+
+    // MARK: Damage
+
+    private func receive(_ finding: ChainAuditor.Finding, of writer: ChainWriter, clusterID: String)
+    {
+        switch finding {
+        case .verified(let manifest):
+            writer.markVerified(upTo: manifest.name.sequence)
+            guard manifest.pointCount > 0 else { return }
+            context.onEvent(.verified(manifest.newestPointTime, chain: manifest.name.chain))
+        case .failed(let error):
+            context.onEvent(.retrying(BackupError("The backup cannot be verified. \(error)")))
+        case .damaged(let name, let error):
+            // A damaged chain with restore points continues until the new chain has a point, because its new points can
+            // still restore everything that does not depend on the damaged object.
+            if !writer.hasPoint { stopChain(name.chain) }
+            report(error, at: name) { [self] in
+                let time = max(nextHealingTime, location.loop.now)
+                nextHealingTime =
+                    time + Duration.seconds(1).doubled(healingCount, upTo: Self.healingPauseMax)
+                healingCount = min(healingCount + 1, 16)
+                location.loop.scheduleTimer(at: time) { [self] in
+                    startChain(after: name.chain, clusterID: clusterID)
+                }
+            }
+        }
+    }
+
+    private func report(_ error: BackupError, at name: ObjectName, then: @escaping () -> Void) {
+        location.nearestPoint(before: name) { [self] result in
+            if let failure = result.error { context.onEvent(.retrying(failure)) }
+            context.onEvent(.damaged(error, chain: name.chain, intactPoint: result.value ?? .none))
+            then()
+        }
+    }
+
+    // MARK: Retention
 
     private func pointWritten(_ manifest: ObjectManifest) {
         let chain = manifest.name.chain
-        for older in writers.keys where older < chain { writers.removeValue(forKey: older)?.stop() }
-        guard writers.count == 1, !isDeleting else { return }
+        for older in writers.keys.sorted() where older < chain { stopChain(older) }
+        guard chain == newestChain, !isDeleting else { return }
         guard let retention = context.configuration.retention,
             manifest.newestPointTime - manifest.firstPointTime >= retention
         else {
@@ -142,26 +238,28 @@ package final class BackupService {
             }
             delete((result.value ?? [])[...]) { [self] in
                 isDeleting = false
-                startChain(chain + 1, clusterID: manifest.clusterID)
+                startChain(after: chain, clusterID: manifest.clusterID)
             }
         }
     }
 
     /// Returns the chains that precede the chain of `point`. Fails unless all objects up to `point` are intact, because
-    /// the older chains may otherwise have the last points that can be restored.
+    /// the older chains may otherwise have the last points that can be restored. For the same reason, the result omits
+    /// the chains that have the last copy of a partition that cannot be read.
     private func findExpiredChains(
         before point: ObjectName, then: @escaping BackupLocation.Completion<[ChainListing]>
     ) {
+        let needed = context.newestPoint?.chainsOfUnreadPartitions ?? []
         location.listChains { [self] result in
             guard let chains = result.value else { return then(result) }
-            let older = chains.filter { $0.number < point.chain }
+            let older = chains.filter { $0.number < point.chain && !needed.contains($0.number) }
             guard !older.isEmpty else { return then(.success([])) }
             let current = chains.first { $0.number == point.chain }
-            guard let current, point.sequence < current.sizes.count else {
+            guard let current, current.sizes[point.sequence] != nil else {
                 return then(.failure(.missing(current?.missingObject ?? point)))
             }
             location.verify(current, before: point.sequence + 1, onProgress: { _ in }) {
-                then($0.map { _ in older })
+                then($0.flatMap { $0.damages.first.map { .failure($0.error) } ?? .success(older) })
             }
         }
     }
@@ -170,7 +268,7 @@ package final class BackupService {
     /// next chain starts.
     private func delete(_ chains: ArraySlice<ChainListing>, then: @escaping () -> Void) {
         guard let chain = chains.first, onEnd != nil else { return then() }
-        location.delete(chain, from: chain.lastSequence) { [self] result in
+        location.delete(chain, from: chain.sequences.count - 1) { [self] result in
             let failure = result.error.map {
                 BackupError(
                     "Chain \(chain.number) has expired, but cannot be deleted. That is expected while the "

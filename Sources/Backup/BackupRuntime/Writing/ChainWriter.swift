@@ -7,40 +7,6 @@ internal import Ports
 /// The driver of a `BackupSession`. The writer runs rounds until it is stopped. It uploads one object at a time, and
 /// fetches the batches of the next object during the upload.
 final class ChainWriter {
-    /// The state that the writers of one backup share.
-    final class Context {
-        let configuration: BackupConfiguration
-        let source: SourceCluster
-        let location: BackupLocation
-        let entropy: any RandomSource
-        var onEvent: (BackupEvent) -> Void
-        /// The time before which the rate limit allows no fetch.
-        var nextFetchTime = Instant.zero
-        /// The last time at which records were fetched or an object was stored.
-        var progressTime: Instant
-        /// The newest stored point. A new chain continues the timeline of this point.
-        var newestPoint: WrittenPoint?
-
-        init(
-            _ configuration: BackupConfiguration, source: SourceCluster, location: BackupLocation,
-            entropy: any RandomSource, onEvent: @escaping (BackupEvent) -> Void
-        ) {
-            self.configuration = configuration
-            self.source = source
-            self.location = location
-            self.entropy = entropy
-            self.onEvent = onEvent
-            progressTime = location.loop.now
-        }
-
-        /// Reports a failure, and returns true if the operation should be retried. The result is false only if a
-        /// one-time backup has made no progress for `onceTimeout`.
-        func shouldRetry(after error: BackupError) -> Bool {
-            onEvent(.retrying(error))
-            return configuration.onceTimeout.map { location.loop.now - progressTime < $0 } ?? true
-        }
-    }
-
     /// The total size of the responses to one set of concurrent Fetch requests.
     private static let fetchBytesMax = 8 << 20
     /// The maximum number of partitions in one set of Fetch requests. The limit keeps the cost of a request independent
@@ -74,6 +40,8 @@ final class ChainWriter {
     private var isUploading = false
     private var afterUpload: (() -> Void)?
     private var isStopped = false
+    /// The sequence number of the chain's newest durable object, or -1.
+    private(set) var lastStoredSequence: Int64
 
     init(
         _ session: BackupSession, _ context: Context,
@@ -82,7 +50,12 @@ final class ChainWriter {
         self.session = session
         self.context = context
         self.onResult = onResult
+        lastStoredSequence = session.head.name.sequence
     }
+
+    var hasPoint: Bool { session.head.pointCount > 0 }
+
+    func markVerified(upTo sequence: Int64) { session.markVerified(upTo: sequence) }
 
     private var loop: any EventLoop { context.location.loop }
     private var source: SourceCluster { context.source }
@@ -136,12 +109,17 @@ final class ChainWriter {
                     return stop(with: otherCluster(found.clusterID))
                 }
                 topology = found
-                follow(found) { [self] failure in
-                    refreshSettings { [self] in
-                        copy(pass: number, startTime: startTime, failure: failure ?? $0)
-                    }
-                }
+                context.checkStore(
+                    then: orRetry { [self] in prepare(pass: number, startTime: startTime) })
             })
+    }
+
+    private func prepare(pass: Int, startTime: Timestamp) {
+        follow(topology) { [self] failure in
+            refreshSettings { [self] in
+                copy(pass: pass, startTime: startTime, failure: failure ?? $0)
+            }
+        }
     }
 
     private func otherCluster(_ id: String) -> BackupError {
@@ -175,25 +153,31 @@ final class ChainWriter {
         }
     }
 
-    /// Runs a copy pass over the logs that can be read. The search for a restore point follows only if all logs can be
-    /// read and `failure` is nil.
+    /// Runs a copy pass over the logs that can be read. The search for a restore point follows only if `failure` is nil,
+    /// and if the session leaves out all logs that cannot be read.
     private func copy(pass: Int, startTime: Timestamp, failure: BackupError?) {
         let start = loop.now
-        var (led, failure): ([TopicPartition], BackupError?) = ([], failure)
+        session.beginPass()
+        var (led, noLeader): ([TopicPartition], BackupError?) = ([], nil)
         for partition in session.partitions {
             if let leader = topology.partitions[partition], session.accepts(leader, of: partition) {
                 led.append(partition)
             } else {
-                failure = failure ?? BackupError("\(partition) has no leader.")
+                noLeader = noLeader ?? BackupError("\(partition) has no leader.")
             }
         }
         source.offsets(.earliest, of: led, in: topology) { [self] starts in
             session.receive(logStarts: starts.values, now: loop.wallTime)
             source.offsets(.latest, of: led, in: topology) { [self] ends in
-                let readable = led.filter { starts.values[$0] != nil }
-                fetch(readable, upTo: ends.values) { [self] fetchFailure in
-                    if let error = failure ?? starts.failure ?? ends.failure ?? fetchFailure {
-                        return retry(after: error)
+                session.receive(highWatermarks: ends.values)
+                let targets = ends.values.filter { starts.values[$0.key] != nil }
+                fetch(led, upTo: targets) { [self] fetchFailure in
+                    if let failure { return retry(after: failure) }
+                    if let error = noLeader ?? starts.failure ?? ends.failure ?? fetchFailure {
+                        let failed = session.partitions.filter {
+                            targets[$0] == nil || nextFetch(of: $0, upTo: targets) != nil
+                        }
+                        guard leaveOut(failed, because: error) else { return retry(after: error) }
                     }
                     session.completePass(startedAt: startTime)
                     let isShort = loop.now - start < Self.shortPass
@@ -203,12 +187,21 @@ final class ChainWriter {
         }
     }
 
+    /// Returns true if the round continues without partitions that have failed.
+    private func leaveOut(_ failed: [TopicPartition], because error: BackupError) -> Bool {
+        let timeout = context.configuration.failureTimeout
+        guard session.leaveOut(failed, now: loop.now, timeout: timeout) else { return false }
+        context.onEvent(.retrying(error))
+        return true
+    }
+
     /// Fetches each partition up to its target. A partition that fails is skipped, and `then` receives the failure.
     private func fetch(
         _ partitions: [TopicPartition], upTo targets: [TopicPartition: Offset],
         failure: BackupError? = nil, emptyCount: Int = 0, then: @escaping (BackupError?) -> Void
     ) {
         for notice in session.takeNotices() { context.onEvent(.notice(notice)) }
+        if settingsTime != nil { context.report(omissions: session.omissions) }
         session.receive(connectionCount: source.admin.connectionCount)
         let (fetches, waiting) = nextFetches(of: partitions, upTo: targets)
         guard let first = fetches.first else { return then(failure) }
@@ -247,14 +240,18 @@ final class ChainWriter {
         var fetches: [BackupSession.Fetch] = []
         var waiting = partitions[...]
         while fetches.count < Self.fetchPartitionsMax, let partition = waiting.popFirst() {
-            let epoch = topology.partitions[partition]?.leaderEpoch ?? LeaderEpoch.none
-            if let target = targets[partition],
-                let request = session.fetch(of: partition, upTo: target, leaderEpoch: epoch)
-            {
-                fetches.append(request)
-            }
+            if let request = nextFetch(of: partition, upTo: targets) { fetches.append(request) }
         }
         return (fetches, waiting)
+    }
+
+    private func nextFetch(of partition: TopicPartition, upTo targets: [TopicPartition: Offset])
+        -> BackupSession.Fetch?
+    {
+        let epoch = topology.partitions[partition]?.leaderEpoch ?? LeaderEpoch.none
+        return targets[partition].flatMap {
+            session.fetch(of: partition, upTo: $0, leaderEpoch: epoch)
+        }
     }
 
     /// Passes fetch results to the session. Returns the partitions that may be fetched again, and the bytes received.
@@ -290,6 +287,7 @@ final class ChainWriter {
     private func beginAttempt() {
         let begin = { [self] (offsets: [GroupPartition: GroupOffset]) in
             fetchedOffsets = offsets
+            if !hasPoint { session.previousPoint = context.newestPoint }
             session.beginAttempt()
             sweep(number: 1)
         }
@@ -298,12 +296,12 @@ final class ChainWriter {
     }
 
     private func sweep(number: Int) {
-        source.offsets(.latest, of: session.partitions, in: topology) { [self] ends in
+        source.offsets(.latest, of: session.includedPartitions, in: topology) { [self] ends in
             if let error = ends.failure { return retry(after: error) }
             session.receive(sweep: ends.values)
             guard number % Self.sweepsPerSearch == 0 else { return listProducers(after: number) }
             let time = loop.wallTime
-            fetch(session.partitions, upTo: ends.values) { [self] failure in
+            fetch(session.includedPartitions, upTo: ends.values) { [self] failure in
                 if let failure { return retry(after: failure) }
                 search(afterSweep: number, at: time)
             }
@@ -320,28 +318,39 @@ final class ChainWriter {
     private func search(afterSweep number: Int, at time: Timestamp) {
         switch session.search(in: topology) {
         case .found(let candidate):
-            source.confirm(topology, then: orRetry { [self] in commit(candidate, at: time) })
+            source.confirm(
+                topology, then: orRetry { [self] in commit(candidate, at: time, unconfirmed: $0) })
         case .undecided where number < Self.sweepsMax:
             schedule(at: loop.now + Self.undecidedPause) { [self] in listProducers(after: number) }
         case .undecided(let partition, let producer):
-            retry(
-                after: BackupError(
-                    "The transaction of producer \(producer.rawValue) in \(partition) cannot be placed "
-                        + "before or after a restore point. If this persists, grant the backup the "
-                        + "Describe permission on all transactional IDs, and run `martlet transactions "
-                        + "find-hanging`."))
+            let error = BackupError(
+                "The transaction of producer \(producer.rawValue) in \(partition) cannot be placed "
+                    + "before or after a restore point. If this persists, grant the backup the "
+                    + "Describe permission on all transactional IDs, and run `martlet transactions "
+                    + "find-hanging`.")
+            let affected = session.partitions(withOpenTransactionOf: producer) + [partition]
+            guard leaveOut(affected, because: error) else { return retry(after: error) }
+            session.endAttempt()
+            beginAttempt()
         case .invalid:
             let cause = "A log was compacted or truncated, or the backup reconnected to a broker"
             retry(after: BackupError("\(cause), while a restore point was being taken."))
         }
     }
 
-    private func commit(_ candidate: BackupSession.Candidate, at time: Timestamp) {
+    private func commit(
+        _ candidate: BackupSession.Candidate, at time: Timestamp, unconfirmed: [BrokerID]
+    ) {
+        let warnings = unconfirmed.map {
+            "Broker \($0.rawValue) does not respond to the backup, so only the other brokers have confirmed "
+                + "the partition leaders of this point. Check that the backup can reach that broker."
+        }
         whenUploadEnds { [self] in
-            if session.head.pointCount == 0 { session.previousPoint = context.newestPoint }
+            if !hasPoint { session.previousPoint = context.newestPoint }
             session.commit(
                 candidate, fetchedOffsets: fetchedOffsets, time: time,
-                interval: context.configuration.interval)
+                interval: context.configuration.interval,
+                warnings: warnings + (context.storeWarnings ?? []))
             session.endAttempt()
             upload()
             whenUploadEnds { [self] in
@@ -378,14 +387,18 @@ final class ChainWriter {
         }
         isUploading = true
         let size = pieces.reduce(0) { $0 + $1.count }
-        let point = BackupEvent.restorePoint(
-            manifest.newestPointTime, partitionCount: session.state.logs.count,
-            omissions: session.state.omissions)
+        let (time, state) = (manifest.newestPointTime, session.state)
+        let point: BackupEvent =
+            state.unreadPartitions.isEmpty
+            ? .restorePoint(time, partitionCount: state.logs.count, omissions: state.omissions)
+            : .partialPoint(
+                time, partitionCount: state.logs.count, omissions: state.omissions,
+                unread: state.unreadPartitions.keys.sorted())
         context.location.create(manifest.name, pieces: pieces) { [self] in
             !isStopped && context.shouldRetry(after: $0)
         } then: { [self] result in
             if let error = result.error { return stop(with: error) }
-            context.progressTime = loop.now
+            (context.progressTime, lastStoredSequence) = (loop.now, manifest.name.sequence)
             context.onEvent(.stored(manifest.name, size: size))
             if manifest.hasPoint, !isStopped {
                 context.newestPoint = session.previousPoint

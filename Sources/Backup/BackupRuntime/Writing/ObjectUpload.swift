@@ -9,6 +9,34 @@ extension BackupLocation {
     /// a busy loop, for example if a read is denied.
     private static let uploadRetryDelay = Duration.seconds(1)
 
+    /// The key of the object with which a backup checks that the store rejects conditional overwrites.
+    private static let writeCheckKey = "write-check"
+
+    /// Checks the guarantee on which the fencing of a second backup relies. Returns a message for the user if the store
+    /// lacks that guarantee.
+    func checkConditionalWrites(isSecondWrite: Bool = false, then: @escaping Completion<String?>) {
+        let content = SharedBytes(utf8: "martlet backup\n")
+        retrying({
+            store.write(Self.writeCheckKey, bytes: content, mode: .createOnly, completion: $0)
+        }) { (result: Result<Void, ObjectStorageError>) in
+            switch result {
+            case .success where !isSecondWrite:
+                checkConditionalWrites(isSecondWrite: true, then: then)
+            case .success:
+                then(
+                    .success(
+                        "The store ignores conditional writes (If-None-Match), so a second backup to this "
+                            + "location would overwrite objects. Make sure that only one backup runs."
+                    ))
+            case .failure(let error) where error.kind == .alreadyExists: then(.success(nil))
+            case .failure(let error) where error.isRetriable: then(.failure(failure(error)))
+            case .failure(let error):
+                then(
+                    .success("The store's conditional writes cannot be checked. \(failure(error))"))
+            }
+        }
+    }
+
     /// Creates an object. Fails with `fenced` if another writer has already created an object with this name.
     ///
     /// - Parameter shouldRetry: Receives the failure after each series of attempts, and returns whether to start
@@ -53,12 +81,12 @@ extension BackupLocation {
 
     /// Deletes a chain from its last object to its first object, so that the remaining objects always form a valid
     /// chain.
-    func delete(_ chain: ChainListing, from sequence: Int64, then: @escaping Completion<Void>) {
-        guard sequence >= 0 else { return then(.success(())) }
-        retrying({ store.delete(chain.name(sequence).description, completion: $0) }) {
+    func delete(_ chain: ChainListing, from index: Int, then: @escaping Completion<Void>) {
+        guard index >= 0 else { return then(.success(())) }
+        retrying({ store.delete(chain.name(chain.sequences[index]).description, completion: $0) }) {
             (result: Result<Void, ObjectStorageError>) in
             if case .failure(let error) = result { return then(.failure(failure(error))) }
-            delete(chain, from: sequence - 1, then: then)
+            delete(chain, from: index - 1, then: then)
         }
     }
 }

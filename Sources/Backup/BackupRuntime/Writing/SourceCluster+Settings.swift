@@ -9,6 +9,8 @@ internal import WireMessages
 extension SourceCluster {
     /// The number of resources in one DescribeConfigs request. A response has about 2 KB for each topic.
     private static let resourcesPerRequest = 500
+    /// A topic name that only a wildcard ACL is expected to match.
+    private static let unmentionedTopic: Identifier = "0-martlet-backup-permission-check"
     /// The maximum number of groups whose offsets are fetched concurrently.
     private static let concurrentGroupsMax = 32
     /// The prefixes of the cluster-wide configs that are defaults for topic configs.
@@ -53,6 +55,11 @@ extension SourceCluster {
     /// Reads the configs of `topics` and of the groups, the cluster-wide log configs, the ACLs and the quotas.
     func settings(of topics: [Identifier], then: @escaping Completion<ClusterSettings>) {
         let reading = Reading()
+        if isObserved[TopicSelection.shareStateTopic] != nil {
+            reading.settings.omissions.append(
+                "The state of share groups is not in the backup. After a restore, a share group starts "
+                    + "at its share.auto.offset.reset.")
+        }
         let resources =
             [
                 DescribeConfigsRequest.DescribeConfigsResource(
@@ -68,7 +75,9 @@ extension SourceCluster {
             readConfigs(ArraySlice(resources + groups), into: reading) { [self] in
                 readAcls(into: reading) { [self] in
                     readQuotas(into: reading) { [self] in
-                        countCredentials(into: reading) { then(Self.result(of: reading)) }
+                        countCredentials(into: reading) { [self] in
+                            findHiddenTopics(into: reading) { then(Self.result(of: reading)) }
+                        }
                     }
                 }
             }
@@ -223,6 +232,42 @@ extension SourceCluster {
                 reading.settings.omissions.append(
                     "The SCRAM credentials of \(users.joined(separator: ", ")) are not in the backup, "
                         + "because brokers never reveal them. Pass them to the restore with --add-scram."
+                )
+            }
+            then()
+        }
+    }
+
+    /// Finds the topics that the backup is not allowed to describe, which the brokers omit from the list of all topics.
+    /// A request for a topic by name reveals the denial. The names come from the ACLs, and a further name stands for
+    /// the topics that no ACL mentions.
+    private func findHiddenTopics(into reading: Reading, then: @escaping () -> Void) {
+        var patterns: [Identifier: String] = [
+            Self.unmentionedTopic: "the topics that no ACL allows"
+        ]
+        for case .accessControlEntry(let acl) in reading.records
+        where acl.resourceType == AclResourceType.topic.rawValue && acl.resourceName != "*" {
+            let name = Identifier("\(acl.resourceName)")
+            if acl.patternType == PatternType.prefixed.rawValue {
+                patterns[Identifier("\(name)-")] = "the topics with the prefix \(name)"
+            } else if isObserved[name] == nil, selection.isObserved(name) {
+                patterns[name] = name.text
+            }
+        }
+        let names = patterns.keys.sorted()
+        admin.metadata(of: names, within: requestTimeout) { result in
+            let metadata = reading.accept(result, "Hidden topics", errorCode: { _ in .none })
+            let hidden = names.filter {
+                if case .rejected(.topicAuthorizationFailed, _)? = metadata?.topic($0).error {
+                    return true
+                }
+                return false
+            }
+            if !hidden.isEmpty {
+                let list = hidden.compactMap { patterns[$0] }.joined(separator: ", ")
+                reading.settings.omissions.append(
+                    "The backup is not allowed to describe \(list). If such topics exist, they are "
+                        + "not in the backup. Grant the Describe and Read permissions."
                 )
             }
             then()

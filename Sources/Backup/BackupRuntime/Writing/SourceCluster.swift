@@ -2,6 +2,7 @@ internal import BackupCore
 internal import Bytes
 internal import ClientRuntime
 internal import Model
+internal import Ports
 internal import Wire
 internal import WireMessages
 
@@ -28,16 +29,25 @@ final class SourceCluster {
     private static let fetchWaitMs: Int32 = 500
 
     let admin: LoopAdmin
-    private let requestTimeout: Duration
-    private let selection: TopicSelection
+    let requestTimeout: Duration
+    let selection: TopicSelection
+    private let loop: any EventLoop
+    /// The time after which a restore point no longer waits for a broker that does not respond.
+    private let failureTimeout: Duration
+    /// For each broker whose last request has failed, the time of the first failure since the broker last responded.
+    private var failingSince: [BrokerID: Instant] = [:]
     /// Caches whether each topic in the last metadata matches the topic filter, because matching a pattern is slow.
-    private var isObserved: [Identifier: Bool] = [:]
+    private(set) var isObserved: [Identifier: Bool] = [:]
     /// The brokers from which the topology can be read. The first broker in the list is used until a round fails, and
     /// is then removed from the list.
     private var untriedBrokers: [BrokerID] = []
     private var knownBrokers: [BrokerID] = []
 
-    init(_ client: ClientConfiguration, runtime: ClientRuntime, selection: TopicSelection) {
+    init(
+        _ client: ClientConfiguration, runtime: ClientRuntime, selection: TopicSelection,
+        failureTimeout: Duration
+    ) {
+        (loop, self.failureTimeout) = (runtime.loop, failureTimeout)
         requestTimeout = min(Self.requestTimeoutMax, client.operationTimeout)
         admin = LoopAdmin(client, runtime: runtime, attemptTimeout: requestTimeout)
         self.selection = selection
@@ -66,8 +76,19 @@ final class SourceCluster {
         then: @escaping LoopAdmin.Completion<Request.Response>
     ) {
         admin.send(request, to: destination, versions: versions, within: requestTimeout) {
+            [self] in
+            record($0.error, of: destination)
             then($0.map(\.message))
         }
+    }
+
+    private func record(_ error: ClientError?, of destination: RequestDestination) {
+        guard case .node(let broker) = destination else { return }
+        failingSince[broker] = error?.isTransient == true ? failingSince[broker] ?? loop.now : nil
+    }
+
+    private func isUnresponsive(_ broker: BrokerID) -> Bool {
+        failingSince[broker].map { loop.now - $0 >= failureTimeout } ?? false
     }
 
     // MARK: Topology
@@ -90,13 +111,16 @@ final class SourceCluster {
     ///
     /// If a partition had a new leader, at least that leader would report a different topology. Success therefore
     /// proves that the leaders in `expected` were current until this call, and that no other selected partition had
-    /// records.
-    func confirm(_ expected: ClusterTopology, then: @escaping Completion<Void>) {
-        gather(expected.brokers, { topology(from: .node($0), then: $1) }) { results in
+    /// records. A broker that has not responded for the failure timeout is exempt, and the result lists such brokers.
+    func confirm(_ expected: ClusterTopology, then: @escaping Completion<[BrokerID]>) {
+        gather(expected.brokers, { topology(from: .node($0), then: $1) }) { [self] all in
+            let exempt = expected.brokers.filter(isUnresponsive)
+            let required = zip(expected.brokers, all).filter { !exempt.contains($0.0) }.map(\.1)
+            let results = required.isEmpty ? all : required
             if let error = results.lazy.compactMap(\.error).first { return then(.failure(error)) }
             let isConfirmed = results.allSatisfy { $0.value == expected }
             let error = BackupError("The brokers report different topics or partition leaders.")
-            then(isConfirmed ? .success(()) : .failure(error))
+            then(isConfirmed ? .success(exempt) : .failure(error))
         }
     }
 
@@ -104,6 +128,7 @@ final class SourceCluster {
         from source: RequestDestination, then: @escaping Completion<ClusterTopology>
     ) {
         admin.metadata(of: nil, from: source, within: requestTimeout) { [self] result in
+            record(result.error, of: source)
             then(
                 Result { () throws(ClientError) in try topology(of: result.get()) }.mapError {
                     let remedy =
@@ -195,9 +220,10 @@ final class SourceCluster {
     /// that no coordinator lists.
     func settledProducers(in topology: ClusterTopology, then: @escaping (Set<ProducerID>) -> Void) {
         let request = ListTransactionsRequest()
-        gather(topology.brokers, { send(request, to: .node($0), then: $1) }) { results in
+        let brokers = topology.brokers.filter { !isUnresponsive($0) }
+        gather(brokers, { send(request, to: .node($0), then: $1) }) { results in
             // A broker that does not respond may have become the coordinator of any producer, so no producer is known
-            // to be settled.
+            // to be settled. That precaution ends after the failure timeout, when `confirm` exempts the broker too.
             guard results.allSatisfy({ $0.value?.errorCode == ErrorCode.none }) else {
                 return then([])
             }

@@ -2,7 +2,8 @@ package import ClientRuntime
 package import Model
 internal import Platform
 
-/// A reader of the committed records in fixed offset ranges. It ignores the records that are appended later.
+/// A reader of the records in fixed offset ranges, by default only of the committed records. It ignores the records that
+/// are appended later.
 package final class BoundedReader {
     /// Records, and the offsets at which reading continues after them.
     package struct Batch {
@@ -47,10 +48,10 @@ package final class BoundedReader {
 
     package init(
         _ ranges: [TopicPartition: Range<Int64>], _ client: ClientConfiguration,
-        on host: ToolContext
+        isolation: IsolationLevel = .readCommitted, on host: ToolContext
     ) async throws(ToolFailure) {
         var settings = ConsumerConfiguration()
-        (settings.isolationLevel, settings.offsetReset) = (.readCommitted, .earliest)
+        (settings.isolationLevel, settings.offsetReset) = (isolation, .earliest)
         settings.allowsAutoTopicCreation = false
         (unread, timeout) = (ranges.filter { !$0.value.isEmpty }, client.operationTimeout)
         consumer = try host.makeConsumer(client, settings)

@@ -172,7 +172,7 @@ class BackupTestCase(unittest.TestCase):
     def listing(self, *more):
         """Returns the output of `backup list`, or an empty listing if there is no restore point."""
         done = self.tool("backup", "list", "--from", self.url, "--json", *more, check=False)
-        return json.loads(done.stdout) if done.returncode == 0 else {"chains": [], "newest": ""}
+        return json.loads(done.stdout) if done.stdout else {"chains": [], "newest": ""}
 
     def next_point(self):
         """Waits for a restore point that contains everything written so far, and returns its time."""

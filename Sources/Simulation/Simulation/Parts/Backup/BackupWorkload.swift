@@ -157,7 +157,8 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
             cluster.timeline.add("point \(time.rawValue)")
         case .retrying(let error): cluster.timeline.add("retry: \(error)")
         case .notice(let notice): cluster.timeline.add("\(notice)")
-        case .stored, .chainStarted, .chainDeleted: break
+        case .damaged(let error, _, _): report("objectsAreIntact: \(error)")
+        case .stored, .chainStarted, .chainDeleted, .partialPoint, .omissions, .verified: break
         }
     }
 

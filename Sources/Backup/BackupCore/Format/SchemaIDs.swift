@@ -1,0 +1,57 @@
+package import Bytes
+package import Model
+internal import Records
+internal import TextFormats
+
+/// The schema IDs in the topic of the schema registry. The source cluster may have assigned IDs after a restore point,
+/// and producers and copies of records may still use these IDs. A restore therefore makes the registry skip them.
+package enum SchemaIDs {
+    package static let topic: Identifier = "_schemas"
+    /// The number of IDs that a restore skips in each context.
+    static let increase: Int64 = 100_000
+    /// The highest value to which the registry raises its ID counter in one step.
+    private static let counterMax = Int64(Int32.max) - (1 << 27)
+    private static let contextsMax = 10_000
+    private static let defaultContext = "."
+
+    /// Raises the highest ID of each context to the IDs in a batch of the registry's topic. Like the registry, this
+    /// method ignores records that are not JSON.
+    static func raise(_ highest: inout [String: Int64], to batch: RecordBatchView)
+        throws(RecordBatchError)
+    {
+        guard !batch.header.isControl else { return }
+        var cursor = try batch.records()
+        while let record = try cursor.next() {
+            guard let key = record.key.flatMap(JSONValue.init(bytes:)),
+                let value = record.value.flatMap(JSONValue.init(bytes:)),
+                let id = (value["id"] ?? value["maxId"])?.number?.int64,
+                (1...counterMax).contains(id)
+            else { continue }
+            let subject = key["subject"]?.string ?? ""
+            let context =
+                subject.hasPrefix(":.")
+                ? String(subject.dropFirst().prefix { $0 != ":" }) : defaultContext
+            guard highest[context] != nil || highest.count < contextsMax else { continue }
+            highest[context] = max(highest[context] ?? 0, id)
+        }
+    }
+}
+
+extension RestorePoint {
+    /// The records that a restore appends to the registry's topic. Each record raises the ID counter of one context.
+    package var schemaIDReservations: [(key: SharedBytes, value: SharedBytes)] {
+        SchemaIDs.reservations(after: state.highestSchemaIDs)
+    }
+}
+
+extension SchemaIDs {
+    static func reservations(after highest: [String: Int64])
+        -> [(key: SharedBytes, value: SharedBytes)]
+    {
+        highest.merging([defaultContext: 0], uniquingKeysWith: max).sorted { $0.key < $1.key }.map {
+            let key: JSONValue = ["keytype": "NOOP", "subject": ":\($0.key):", "magic": 0]
+            let value: JSONValue = ["maxId": min($0.value + increase, counterMax)]
+            return (SharedBytes(utf8: key.text()), SharedBytes(utf8: value.text()))
+        }
+    }
+}

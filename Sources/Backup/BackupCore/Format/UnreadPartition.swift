@@ -1,0 +1,27 @@
+internal import Bytes
+package import Model
+
+/// A partition that the backup could not read when it took a restore point, for example because the partition had no
+/// leader. The point has the records of the partition that were copied earlier (decision 0365).
+package struct UnreadPartition: Equatable, Sendable {
+    /// The time of the last restore point for which the partition was read, or `.none`.
+    package let lastReadTime: Timestamp
+    /// The chain of that restore point, or -1.
+    package let lastReadChain: Int64
+    /// True if no record had ever been written to the partition when the backup last reached the partition's leader.
+    package let wasEmpty: Bool
+}
+
+extension UnreadPartition: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        self.init(
+            lastReadTime: try reader.decode(), lastReadChain: try reader.decode(),
+            wasEmpty: try reader.bool())
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.encode(lastReadTime)
+        writer.encode(lastReadChain)
+        writer.bool(wasEmpty)
+    }
+}

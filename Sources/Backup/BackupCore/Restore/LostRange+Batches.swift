@@ -1,0 +1,52 @@
+package import Bytes
+internal import Compression
+package import Model
+internal import Records
+
+extension LostRange {
+    /// The number of offsets that one empty batch covers at most. A batch must cover fewer than 2^31 offsets.
+    private static let batchOffsetsMax: Int64 = 1 << 30
+    /// The limit on the size of a lost range, which bounds the number of empty batches.
+    private static let offsetsMax: Int64 = 1 << 44
+
+    /// Returns the batches that take the place of the lost offsets in a restored log. The first batches abort the open
+    /// transactions, whose markers may be among the lost records. Empty batches cover the remaining offsets, so that
+    /// the log has no gap and never assigns these offsets again. The batches have no timestamps, so they affect neither
+    /// retention nor a search by time.
+    package func replacementBatches(
+        aborting open: [(producerID: ProducerID, epoch: Int16)], leaderEpoch: LeaderEpoch
+    ) throws(BackupError) -> [SharedBytes] {
+        guard
+            (Int64(open.count)...Self.offsetsMax).contains(offsets.upperBound - offsets.lowerBound)
+        else {
+            throw BackupError(
+                "\(sentence) These offsets cannot be skipped, because they have no room for the markers of "
+                    + "the open transactions. Pass an earlier --time, or restore the topics with --topic."
+            )
+        }
+        var batches: [SharedBytes] = []
+        var next = offsets.lowerBound
+        do {
+            while next < offsets.upperBound {
+                let bytes: SharedBytes
+                if batches.count < open.count {
+                    bytes = RecordBatchBuilder.endTransaction(
+                        EndTransactionMarker(isCommit: false, coordinatorEpoch: 0),
+                        producerID: open[batches.count].producerID,
+                        producerEpoch: open[batches.count].epoch, timestamp: .none)
+                } else {
+                    let count = min(offsets.upperBound - next, Self.batchOffsetsMax)
+                    bytes = try RecordBatchBuilder().finish(lastOffset: Offset(count - 1))
+                }
+                var batch = try RecordBatchView(bytes)
+                batch.stamp(baseOffset: next)
+                batch.stamp(partitionLeaderEpoch: leaderEpoch)
+                batches.append(batch.bytes)
+                next = batch.nextOffset
+            }
+        } catch {
+            throw BackupError("The lost offsets of \(partition) cannot be replaced: \(error).")
+        }
+        return batches
+    }
+}

@@ -1,0 +1,115 @@
+package import Bytes
+internal import Compression
+package import Model
+package import Records
+
+/// The state machine that turns the committed records of one partition into batches for a running cluster, and finds
+/// the new position of each consumer group (decision 0367).
+///
+/// All batches belong to one idempotent producer, and the sequence number of a batch is its offset in the new log. A
+/// retried batch is therefore written only once, also by a resumed restore.
+package struct PartitionRewriter: Sendable {
+    /// A batch, and the offset that the leader must assign to it.
+    package struct Batch: Sendable {
+        package let baseOffset: Offset
+        package let bytes: SharedBytes
+    }
+
+    /// The highest offset that can be kept. The limit bounds the number of empty batches before the first record.
+    package static let keptOffsetMax = Offset(1 << 42)
+    /// The uncompressed size in bytes at which a new batch starts.
+    private static let batchBytesTarget = 512 << 10
+    /// The number of offsets that one batch covers at most. Sequence numbers wrap around at 2^31, and the leader must
+    /// not mistake a batch for a duplicate of one of the previous five batches.
+    private static let batchOffsetsMax: Int64 = 1 << 28
+
+    /// The number of committed records that have been added.
+    package private(set) var recordCount: Int64 = 0
+    private let producerID: ProducerID
+    private let keepsOffsets: Bool
+    private let cut: Range<Offset>
+    /// The end offset of the new log after the batches that have been taken.
+    private var written: Offset
+    private var pending: [Record] = []
+    /// The groups whose offsets no added record has reached yet, in descending order of their offsets.
+    private var waitingGroups: [(group: Identifier, offset: GroupOffset)]
+    private var translated: [Identifier: GroupOffset] = [:]
+
+    /// - Parameters:
+    ///   - keepsOffsets: Whether the records keep their offsets. Otherwise they are numbered from 0 without gaps.
+    ///   - written: The end offset of the new log. Records before this offset are not written again.
+    package init(
+        _ cut: Range<Offset>, groups: [Identifier: GroupOffset], producerID: ProducerID,
+        keepsOffsets: Bool, written: Offset
+    ) {
+        (self.cut, self.producerID) = (cut, producerID)
+        (self.keepsOffsets, self.written) = (keepsOffsets, written)
+        waitingGroups = groups.sorted { ($0.value.offset, $0.key) > ($1.value.offset, $1.key) }
+            .map { (group: $0.key, offset: $0.value) }
+    }
+
+    /// The end offset of the new log, once all records have been added.
+    package var endOffset: Offset { keepsOffsets ? cut.upperBound : Offset(recordCount) }
+
+    /// The offset in the new log at which each group continues, once all records have been added.
+    package var groupOffsets: [Identifier: GroupOffset] {
+        var offsets = translated
+        for (group, var offset) in waitingGroups {
+            offset.offset = keepsOffsets ? min(offset.offset, endOffset) : endOffset
+            offsets[group] = offset
+        }
+        return offsets
+    }
+
+    /// Adds the next committed record. Returns its offset in the new log, or nil if it precedes the log start offset.
+    package mutating func add(_ record: Record) -> Offset? {
+        guard record.offset >= cut.lowerBound else { return nil }
+        let offset = keepsOffsets ? record.offset : Offset(recordCount)
+        while var next = waitingGroups.last, next.offset.offset <= record.offset {
+            waitingGroups.removeLast()
+            if !keepsOffsets { next.offset.offset = offset }
+            translated[next.group] = next.offset
+        }
+        recordCount += 1
+        if offset >= max(written, pending.last?.offset.next ?? .zero) {
+            pending.append(
+                Record(
+                    offset: offset, timestamp: record.timestamp, key: record.key,
+                    value: record.value, headers: record.headers))
+        }
+        return offset
+    }
+
+    /// Returns the batches for the records that were added since the last call.
+    ///
+    /// - Parameter isLast: Whether all records have been added. The batches then reach up to `endOffset`.
+    package mutating func takeBatches(isLast: Bool) throws(BackupError) -> [Batch] {
+        let end = max(pending.last?.offset.next ?? written, isLast ? endOffset : .zero)
+        var records = pending[...]
+        var batches: [Batch] = []
+        pending = []
+        while written < end {
+            var options = RecordBatchBuilder.Options()
+            (options.baseOffset, options.compression) = (written, .lz4)
+            (options.producerID, options.producerEpoch) = (producerID, 0)
+            options.baseSequence = Int32(written.rawValue & Int64(Int32.max))
+            var builder = RecordBatchBuilder(options)
+            let limit = min(end, written + Self.batchOffsetsMax)
+            while builder.sizeInBytes < Self.batchBytesTarget, let record = records.first,
+                record.offset < limit
+            {
+                builder.append(records.removeFirst())
+            }
+            let next = min(limit, records.first?.offset ?? limit)
+            do {
+                var batch = try RecordBatchView(builder.finish(lastOffset: next - 1))
+                batch.stamp(baseOffset: .zero)
+                batches.append(Batch(baseOffset: written, bytes: batch.bytes))
+            } catch {
+                throw BackupError("A record batch cannot be encoded: \(error).")
+            }
+            written = next
+        }
+        return batches
+    }
+}

@@ -1,0 +1,112 @@
+package import Model
+
+/// An object that is missing or corrupt, or a run of missing objects.
+package struct ObjectDamage: Sendable {
+    package let object: ObjectName
+    package let error: BackupError
+    /// The logs that had batches in the unreadable part of the object, or nil if the object's manifest is unknown.
+    let logs: Set<LogID>?
+    /// The topics of `logs` in ascending order, or nil if these topics are unknown.
+    package let topics: [Identifier]?
+
+    /// - Parameters:
+    ///   - chunks: The chunks that cannot be read, or nil if the object's manifest is unknown.
+    ///   - state: The state after the object, or nil if that state is unknown.
+    package init(
+        _ object: ObjectName, _ error: BackupError, chunks: [ObjectManifest.Chunk]? = nil,
+        state: BackupState? = nil
+    ) {
+        (self.object, self.error) = (object, error)
+        let logs = chunks.map { Set($0.map(\.log)) }
+        self.logs = logs
+        topics = state.flatMap { state in
+            logs.map { Set($0.compactMap { state.logs[$0]?.partition.topic }).sorted() }
+        }
+    }
+}
+
+/// Offsets of a restore point that no readable object has.
+package struct LostRange: Sendable {
+    package let log: LogID
+    package let partition: TopicPartition
+    package let offsets: Range<Offset>
+    /// The first damaged object that may have had these offsets.
+    package let damage: ObjectDamage
+
+    /// A message for the user that names the object, the partition and the offsets.
+    package var sentence: String {
+        "\(damage.error) Offsets \(offsets.lowerBound.rawValue) to \(offsets.upperBound.rawValue - 1) of "
+            + "\(partition) cannot be restored."
+    }
+}
+
+/// The offsets that a restore has to read. The selection receives the objects of a chain in order, and finds the
+/// offsets that damaged objects have lost (decision 0366).
+package struct RestoreSelection: Sendable {
+    private struct Log {
+        let partition: RestorePoint.Partition
+        /// The first offset that is neither restored nor known to be lost.
+        var next: Offset
+        /// The number of damaged objects that preceded the log's last readable chunk.
+        var damageCount = 0
+
+        var end: Offset { partition.cut.offsets.upperBound }
+    }
+
+    package let chainID: UUID
+    private var logs: [LogID: Log] = [:]
+    private var damages: [ObjectDamage] = []
+
+    /// - Parameter restored: The offset up to which each log has been restored already.
+    package init(
+        _ partitions: [RestorePoint.Partition], of point: RestorePoint,
+        restored: [LogID: Offset] = [:]
+    ) {
+        chainID = point.manifest.chainID
+        for partition in partitions {
+            let next = max(restored[partition.id] ?? .zero, partition.cut.offsets.lowerBound)
+            logs[partition.id] = Log(partition: partition, next: next)
+        }
+    }
+
+    /// Returns true if a chunk has offsets that the restore still needs.
+    package func needs(_ chunk: ObjectManifest.Chunk) -> Bool {
+        logs[chunk.log].map { $0.partition.needs(chunk, from: $0.next) } ?? false
+    }
+
+    package mutating func receive(_ damage: ObjectDamage) { damages.append(damage) }
+
+    /// Receives the readable chunks of the next object, and returns the lost offsets that precede these chunks.
+    ///
+    /// - Parameter isLast: Whether the object completes the point. The result then includes the lost ends of the logs.
+    package mutating func receive(
+        _ chunks: [ObjectManifest.Chunk], of object: ObjectName, isLast: Bool
+    ) throws(BackupError) -> [LostRange] {
+        var lost: [LostRange] = []
+        // Damage in this object can follow these chunks, so that damage remains a possible cause of later losses.
+        let earlierCount = damages.count - (damages.last?.object == object ? 1 : 0)
+        for chunk in chunks where needs(chunk) {
+            guard let log = logs[chunk.log] else { continue }
+            if log.next < chunk.offsets.lowerBound {
+                lost.append(try loss(in: log, upTo: chunk.offsets.lowerBound, foundAt: object))
+            }
+            logs[chunk.log]?.next = chunk.offsets.upperBound
+            logs[chunk.log]?.damageCount = earlierCount
+        }
+        guard isLast else { return lost }
+        for (_, log) in logs.sorted(by: { $0.key < $1.key }) where log.next < log.end {
+            lost.append(try loss(in: log, upTo: log.end, foundAt: object))
+        }
+        return lost
+    }
+
+    private func loss(in log: Log, upTo end: Offset, foundAt object: ObjectName)
+        throws(BackupError) -> LostRange
+    {
+        let (id, partition) = (log.partition.id, log.partition.log.partition)
+        guard
+            let damage = damages[log.damageCount...].first(where: { $0.logs?.contains(id) ?? true })
+        else { throw .corrupt(object, "offsets of \(partition) are missing from the chain") }
+        return LostRange(log: id, partition: partition, offsets: log.next..<end, damage: damage)
+    }
+}

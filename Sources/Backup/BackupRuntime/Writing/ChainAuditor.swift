@@ -1,0 +1,171 @@
+internal import BackupCore
+internal import Bytes
+internal import Model
+internal import Ports
+
+/// The continuous check of the chain that a backup writes (decision 0366). Each step of the auditor reads the new
+/// objects back, reads a few older objects again, and compares one page of the store's listing with the chain.
+final class ChainAuditor {
+    enum Finding {
+        /// The objects up to this manifest are intact.
+        case verified(ObjectManifest)
+        /// An object is missing or corrupt. The auditor has stopped.
+        case damaged(ObjectName, BackupError)
+        /// A request has failed. The next step repeats the request.
+        case failed(BackupError)
+    }
+
+    /// A position in the chain, with the result of checking the objects before that position.
+    private final class Cursor {
+        var next: Int64
+        var coverage = OffsetCoverage()
+        var last: ObjectManifest?
+
+        init(at sequence: Int64) { next = sequence }
+    }
+
+    /// The limits on the older objects that one step reads again. A single object may exceed the size limit, and the
+    /// following steps then read no older object until the average is within that limit.
+    private static let scrubObjectsMax = 8
+    private static let scrubBytesMax = 4 << 20
+
+    private let location: BackupLocation
+    private let chain: Int64
+    private let chainID: UUID
+    private let interval: Duration
+    /// The sequence number up to which an earlier process has verified the chain.
+    private let verifiedEarlier: Int64
+    private let lastStored: () -> Int64
+    private var onFinding: ((Finding) -> Void)?
+    private let newObjects: Cursor
+    private var oldObjects = Cursor(at: 0)
+    private var scrubCredit = 0
+    private var nextListed: Int64 = 0
+    /// The size and the modification time of each object in the last listing. An object that changes is read again.
+    private var listed: [(size: Int64, time: Timestamp)] = []
+
+    /// - Parameter lastStored: Returns the sequence number of the chain's newest durable object.
+    init(
+        _ session: BackupSession, in location: BackupLocation, interval: Duration,
+        lastStored: @escaping () -> Int64, onFinding: @escaping (Finding) -> Void
+    ) {
+        (self.location, self.interval) = (location, interval)
+        (chain, chainID) = (session.head.name.chain, session.head.chainID)
+        verifiedEarlier = session.state.verifiedSequence
+        newObjects = Cursor(at: OffsetCoverage.checkpoint(before: verifiedEarlier + 1))
+        (self.lastStored, self.onFinding) = (lastStored, onFinding)
+    }
+
+    func start() {
+        guard onFinding != nil else { return }
+        let end = lastStored() + 1
+        readNewObjects(before: end) { [self] in
+            scrubCredit = min(scrubCredit + Self.scrubBytesMax, Self.scrubBytesMax)
+            readOldObjects(before: end, count: Self.scrubObjectsMax) { [self] in
+                compareListing(before: end) { [self] in
+                    if let last = newObjects.last { onFinding?(.verified(last)) }
+                    scheduleStep()
+                }
+            }
+        }
+    }
+
+    func stop() { onFinding = nil }
+
+    private func scheduleStep() {
+        location.loop.scheduleTimer(at: location.loop.now + interval, start)
+    }
+
+    private func name(_ sequence: Int64) -> ObjectName {
+        ObjectName(chain: chain, sequence: sequence)
+    }
+
+    /// Reads and checks an object, and passes the size of its chunks to `then`. A failure ends the step instead.
+    private func check(
+        _ sequence: Int64, advancing cursor: Cursor?, readsChunks: Bool = true,
+        then: @escaping (Int) -> Void
+    ) {
+        location.load(name(sequence), chunks: { _ in readsChunks }) { [self] result in
+            guard let onFinding else { return }
+            do throws(BackupError) {
+                let object = try result.get()
+                if let damage = object.damage { throw damage }
+                guard object.manifest.chainID == chainID else {
+                    throw .corrupt(name(sequence), "it belongs to another backup")
+                }
+                try cursor?.coverage.check(object.manifest, chunks: object.chunks)
+                cursor?.next = sequence + 1
+                cursor?.last = object.manifest
+                then(object.chunks.reduce(0) { $0 + $1.batches.count })
+            } catch {
+                // This backup has written the object, so another format or another key is damage too.
+                guard error.kind == .other else {
+                    stop()
+                    return onFinding(.damaged(name(sequence), error))
+                }
+                onFinding(.failed(error))
+                scheduleStep()
+            }
+        }
+    }
+
+    private func readNewObjects(before end: Int64, then: @escaping () -> Void) {
+        let sequence = newObjects.next
+        guard sequence < end else { return then() }
+        check(sequence, advancing: newObjects, readsChunks: sequence > verifiedEarlier) {
+            [self] _ in
+            readNewObjects(before: end, then: then)
+        }
+    }
+
+    private func readOldObjects(before end: Int64, count: Int, then: @escaping () -> Void) {
+        guard oldObjects.next < end else {
+            oldObjects = Cursor(at: 0)
+            return then()
+        }
+        guard count > 0, scrubCredit > 0 else { return then() }
+        check(oldObjects.next, advancing: oldObjects) { [self] size in
+            scrubCredit -= size
+            readOldObjects(before: end, count: count - 1, then: then)
+        }
+    }
+
+    /// Lists the next page of the chain, and reads the first object that is absent from the page or has changed.
+    private func compareListing(before end: Int64, then: @escaping () -> Void) {
+        guard end > 0 else { return then() }
+        let prefix = String(name(0).description.prefix { $0 != "/" }) + "/"
+        let key = nextListed > 0 ? name(nextListed - 1).description : nil
+        location.retrying({ [location] in
+            location.store.list(prefix: prefix, after: key, completion: $0)
+        }) { [self] (result: Result<ObjectListing, ObjectStorageError>) in
+            switch result {
+            case .failure(let error):
+                onFinding?(.failed(location.failure(error)))
+                scheduleStep()
+            case .success(let page):
+                let suspect = firstSuspect(in: page, before: end)
+                if nextListed >= end { nextListed = 0 }
+                guard let suspect else { return then() }
+                check(suspect, advancing: nil) { _ in then() }
+            }
+        }
+    }
+
+    /// Advances `nextListed` over the page. Stops after the first object that is absent or has changed, and returns the
+    /// sequence number of that object.
+    private func firstSuspect(in page: ObjectListing, before end: Int64) -> Int64? {
+        let objects = Dictionary(page.objects.map { ($0.key, $0) }) { $1 }
+        let lastKey = page.isTruncated ? page.objects.last?.key : nil
+        while nextListed < end {
+            let (sequence, key) = (nextListed, name(nextListed).description)
+            if let lastKey, key > lastKey { break }
+            nextListed += 1
+            let entry = (objects[key]?.size ?? -1, objects[key]?.modificationTime ?? .none)
+            if sequence == listed.count { listed.append(entry) }
+            let isChanged = listed[Int(sequence)] != entry
+            listed[Int(sequence)] = entry
+            if isChanged || objects[key] == nil { return sequence }
+        }
+        return nil
+    }
+}

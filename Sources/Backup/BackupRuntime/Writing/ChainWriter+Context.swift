@@ -1,0 +1,57 @@
+internal import BackupCore
+internal import Model
+internal import Ports
+
+extension ChainWriter {
+    /// The state that the writers of one backup share.
+    final class Context {
+        let configuration: BackupConfiguration
+        let source: SourceCluster
+        let location: BackupLocation
+        let entropy: any RandomSource
+        var onEvent: (BackupEvent) -> Void
+        /// The time before which the rate limit allows no fetch.
+        var nextFetchTime = Instant.zero
+        /// The last time at which records were fetched or an object was stored.
+        var progressTime: Instant
+        /// The newest stored point. A new chain continues the timeline of this point.
+        var newestPoint: WrittenPoint?
+        /// Messages for the user about guarantees that the store lacks, or nil until the store has been checked.
+        private(set) var storeWarnings: [String]?
+        private var reportedOmissions: [String] = []
+
+        init(
+            _ configuration: BackupConfiguration, source: SourceCluster, location: BackupLocation,
+            entropy: any RandomSource, onEvent: @escaping (BackupEvent) -> Void
+        ) {
+            self.configuration = configuration
+            self.source = source
+            self.location = location
+            self.entropy = entropy
+            self.onEvent = onEvent
+            progressTime = location.loop.now
+        }
+
+        /// Checks the store's guarantees, unless this process has done that already.
+        func checkStore(then: @escaping BackupLocation.Completion<Void>) {
+            guard storeWarnings == nil else { return then(.success(())) }
+            location.checkConditionalWrites { [self] result in
+                then(result.map { storeWarnings = $0.map { [$0] } ?? [] })
+            }
+        }
+
+        /// Reports what the backup cannot read as soon as that is known, because the first point can take hours.
+        func report(omissions: [String]) {
+            let all = omissions + (storeWarnings ?? [])
+            if all != reportedOmissions { onEvent(.omissions(all)) }
+            reportedOmissions = all
+        }
+
+        /// Reports a failure, and returns true if the operation should be retried. The result is false only if a
+        /// one-time backup has made no progress for `onceTimeout`.
+        func shouldRetry(after error: BackupError) -> Bool {
+            onEvent(.retrying(error))
+            return configuration.onceTimeout.map { location.loop.now - progressTime < $0 } ?? true
+        }
+    }
+}

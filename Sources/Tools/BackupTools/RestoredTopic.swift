@@ -1,0 +1,157 @@
+internal import BackupCore
+internal import Bytes
+internal import ClientRuntime
+internal import Configuration
+internal import InternalRecords
+internal import Model
+internal import Records
+internal import TextFormats
+internal import ToolKit
+
+/// One topic of a `TopicRestore`: its content in the restore point, and the operations on the new topic's configs.
+struct RestoredTopic {
+    /// The size limit of a batch while the topic is being filled, which must hold the topic's largest record.
+    private static let recordBytesMax: Int64 = 64 << 20
+    private static let sizeLimitKey = "max.message.bytes"
+    /// The first producer ID of restores. No controller allocates IDs in this range.
+    private static let firstProducerID: Int64 = 1 << 62
+
+    let name: Identifier
+    let target: Identifier
+    /// The partitions in ascending order.
+    let partitions: [RestorePoint.Partition]
+    /// The committed offsets of each partition's groups.
+    let groupOffsets: [Int32: [Identifier: GroupOffset]]
+    private let point: RestorePoint
+
+    init(_ name: Identifier, as target: Identifier, in point: RestorePoint) throws(ToolFailure) {
+        (self.name, self.target, self.point) = (name, target, point)
+        partitions = point.partitions.filter { $0.log.partition.topic == name }
+        guard !partitions.isEmpty else {
+            let names = Set(point.partitions.map(\.log.partition.topic.text)).sorted()
+            throw .failed(
+                "The restore point \(point.time.iso8601) has no topic \(name). If the topic was "
+                    + "deleted, pass an earlier --time."
+                    + SpellingSuggestion.line(for: name.text, among: names))
+        }
+        var offsets: [Int32: [Identifier: GroupOffset]] = [:]
+        for (key, value) in point.state.groupOffsets where key.partition.topic == name {
+            offsets[key.partition.partition, default: [:]][key.group] = value
+        }
+        groupOffsets = offsets
+    }
+
+    var groups: Set<Identifier> { Set(groupOffsets.values.flatMap(\.keys)) }
+
+    /// The records that follow the records of the backup in the first partition.
+    var closingRecords: [Record] {
+        guard name == SchemaIDs.topic else { return [] }
+        return point.schemaIDReservations.enumerated().map { index, entry in
+            Record(
+                offset: partitions[0].cut.offsets.upperBound + Int64(index), timestamp: point.time,
+                key: entry.key, value: entry.value)
+        }
+    }
+
+    /// A number that identifies this restore, so that `--resume` never writes to another topic.
+    private var identity: Int64 {
+        point.time.rawValue &+ (partitions.map(\.id).min()?.rawValue ?? 0)
+    }
+
+    var producerID: ProducerID { ProducerID(Self.firstProducerID | identity & (1 << 48 - 1)) }
+
+    private var sizeLimit: String { String(Self.recordBytesMax + identity % 1_000_000) }
+
+    /// The configs of the new topic while it is being filled. With these configs, the topic accepts and keeps every
+    /// record. The exact value of `max.message.bytes` identifies this restore.
+    private func temporaryConfigs(keepsOffsets: Bool) -> [(key: String, value: String)] {
+        [
+            (Self.sizeLimitKey, sizeLimit), ("cleanup.policy", "delete"), ("retention.ms", "-1"),
+            ("retention.bytes", "-1"), ("message.timestamp.type", "CreateTime"),
+        ] + (keepsOffsets ? [(RestoreSettings.producerName, String(producerID.rawValue))] : [])
+    }
+
+    var alreadyExists: ToolFailure {
+        .failed(
+            "\(target) already exists. Choose another name with --as, or delete that topic. If an "
+                + "interrupted restore has created it, pass --resume.")
+    }
+
+    /// Creates the new topic, and returns whether the records can keep their offsets. Apache Kafka rejects the config
+    /// that allows this.
+    func create(_ admin: Admin, replicationFactor: Int?) async throws(ToolFailure) -> Bool {
+        let brokerCount = try await requireSuccess(await admin.describeCluster()).nodes.count
+        let factor =
+            replicationFactor
+            ?? min(partitions.map(\.log.replicationFactor).max() ?? 1, brokerCount)
+        var keepsOffsets = partitions.allSatisfy {
+            $0.cut.offsets.upperBound <= PartitionRewriter.keptOffsetMax
+        }
+        while true {
+            let new = NewTopic(
+                name: target, partitionCount: Int32(partitions.count),
+                replicationFactor: Int16(clamping: factor),
+                configs: temporaryConfigs(keepsOffsets: keepsOffsets).map {
+                    ConfigSetting($0.key, $0.value)
+                })
+            do {
+                try await admin.createTopics([new])
+                return keepsOffsets
+            } catch {
+                switch error {
+                case .rejected(.topicAlreadyExists, _): throw alreadyExists
+                case .rejected(.invalidConfig, _) where keepsOffsets: keepsOffsets = false
+                default: throw ToolFailure(error)
+                }
+            }
+        }
+    }
+
+    /// Throws unless an interrupted run of this restore has created the new topic. Returns whether that run keeps the
+    /// offsets.
+    func checkIsUnfinished(_ admin: Admin) async throws(ToolFailure) -> Bool {
+        let existing = try await admin.requireTopic(target)
+        let limits = try await requireSuccess(
+            await admin.topicConfig(Self.sizeLimitKey, of: [target]))
+        guard limits[target] == sizeLimit, existing.count == partitions.count else {
+            throw .failed(
+                "\(target) is not an unfinished restore of \(name) with this --time, so it cannot "
+                    + "be resumed. Nothing was changed.")
+        }
+        let producers = try await requireSuccess(
+            await admin.topicConfig(RestoreSettings.producerName, of: [target]))
+        return producers[target] == String(producerID.rawValue)
+    }
+
+    /// Sets the log start offsets, and replaces the temporary configs with the topic's own configs, except for its
+    /// retention. Other producers can write to the topic afterwards.
+    func finish(_ admin: Admin, keepsOffsets: Bool) async throws(ToolFailure) {
+        let starts = partitions.filter { keepsOffsets && $0.cut.offsets.lowerBound > .zero }.map {
+            (
+                partition: TopicPartition(target, $0.log.partition.partition),
+                before: $0.cut.offsets.lowerBound
+            )
+        }
+        let results = try await requireSuccess(await admin.deleteRecords(starts))
+        if let error = results.compactMap(\.result.error).first {
+            throw TopicWriter.interruption(
+                "The log start offsets of \(target) cannot be set: \(error)")
+        }
+        let metadata = try await requireSuccess(await admin.describeTopics([target]))
+        let factor = metadata.first?.result.value?.partitions.first?.replicas.count ?? 1
+        var changes: [ConfigChange] = []
+        for case .config(let config) in point.settings where config.resourceName == name {
+            guard config.resourceType == ConfigRecord.topicResource, config.isSupported,
+                !config.name.hasPrefix("retention."),
+                let value = config.adapted(toReplicationFactor: factor)?.value
+            else { continue }
+            changes.append(.set(config.name, value))
+        }
+        for (key, _) in temporaryConfigs(keepsOffsets: keepsOffsets)
+        where !key.hasPrefix("retention.") && !changes.contains(where: { $0.key == key }) {
+            changes.append(.delete(key))
+        }
+        try await requireSuccess(
+            await admin.alterConfigs(of: ConfigResource(.topic, target), changes))
+    }
+}

@@ -1,0 +1,171 @@
+internal import BackupCore
+internal import Bytes
+internal import ClientRuntime
+internal import Model
+internal import Platform
+internal import Ports
+internal import Records
+internal import ToolKit
+
+/// The driver of the `PartitionRewriter`s of a `TopicRestore`. The writer collects records, and sends the batches of
+/// several partitions concurrently. Each partition has one batch in flight.
+struct TopicWriter {
+    private struct Target {
+        let partition: TopicPartition
+        let keepsOffsets: Bool
+        var rewriter: PartitionRewriter
+        /// The last record of an interrupted restore with new offsets, until the backup's record has been compared with
+        /// it. Another producer may have written to such a topic.
+        var unchecked: ConsumerRecord?
+    }
+
+    private static let pendingBytesMax = 16 << 20
+    /// The memory that a chunk is assumed to retain beyond its records, because the chunk is part of a larger read.
+    private static let chunkOverheadBytes = 16 << 10
+    /// The memory of a record beyond its key, value and headers.
+    private static let recordOverheadBytes = 100
+    private static let concurrentPartitionsMax = 16
+    private static let retryDelay = Duration.milliseconds(200)
+
+    private let admin: Admin
+    private let timeout: Duration
+    private var targets: [LogID: Target] = [:]
+    private var pendingBytes = 0
+
+    init(_ admin: Admin, timeout: Duration) { (self.admin, self.timeout) = (admin, timeout) }
+
+    static func interruption(_ cause: String) -> ToolFailure {
+        .failed("The restore has stopped: \(cause) Continue it with --resume and the same --time.")
+    }
+
+    /// Adds the partitions of a topic.
+    ///
+    /// - Parameter ends: The end offsets that an interrupted restore has reached.
+    mutating func begin(
+        _ topic: RestoredTopic, keepsOffsets: Bool, ends: [TopicPartition: Int64] = [:],
+        lastRecords: [TopicPartition: ConsumerRecord] = [:]
+    ) {
+        for source in topic.partitions {
+            let partition = TopicPartition(topic.target, source.log.partition.partition)
+            let rewriter = PartitionRewriter(
+                source.cut.offsets, groups: topic.groupOffsets[partition.partition] ?? [:],
+                producerID: topic.producerID, keepsOffsets: keepsOffsets,
+                written: Offset(ends[partition] ?? 0))
+            targets[source.id] = Target(
+                partition: partition, keepsOffsets: keepsOffsets, rewriter: rewriter,
+                unchecked: lastRecords[partition])
+        }
+    }
+
+    /// Adds the committed batches of a chunk, and writes the collected records if they exceed the memory limit.
+    mutating func add(_ batches: [RecordBatchView], to log: LogID) async throws {
+        pendingBytes += Self.chunkOverheadBytes
+        for batch in batches {
+            var records: [Record] = []
+            var cursor = try batch.records()
+            while let record = try cursor.next() { records.append(record) }
+            try add(records, to: log)
+            if pendingBytes >= Self.pendingBytesMax { try await flush(isLast: false) }
+        }
+    }
+
+    mutating func add(_ records: [Record], to log: LogID) throws(ToolFailure) {
+        guard var target = targets.removeValue(forKey: log) else { return }
+        defer { targets[log] = target }
+        for record in records {
+            pendingBytes += Self.recordOverheadBytes + record.headerBytes.count
+            pendingBytes += (record.key?.count ?? 0) + (record.value?.count ?? 0)
+            let offset = target.rewriter.add(record)
+            guard let written = target.unchecked, offset == written.offset else { continue }
+            guard record.key == written.key, record.value == written.value,
+                record.timestamp == written.timestamp
+            else { throw Self.difference(at: written) }
+            target.unchecked = nil
+        }
+    }
+
+    /// Writes the remaining records.
+    mutating func finish() async throws(ToolFailure) {
+        let unchecked = targets.sorted { $0.key < $1.key }.compactMap(\.value.unchecked)
+        if let written = unchecked.first { throw Self.difference(at: written) }
+        try await flush(isLast: true)
+    }
+
+    private static func difference(at written: ConsumerRecord) -> ToolFailure {
+        .failed(
+            "Offset \(written.offset.rawValue) of \(written.partition) differs from the backup, so the "
+                + "restore cannot be resumed. Delete \(written.partition.topic), and restore without --resume."
+        )
+    }
+
+    private mutating func flush(isLast: Bool) async throws(ToolFailure) {
+        pendingBytes = 0
+        var work: [(TopicPartition, [PartitionRewriter.Batch])] = []
+        for id in targets.keys.sorted() {
+            let batches: [PartitionRewriter.Batch]?
+            do { batches = try targets[id]?.rewriter.takeBatches(isLast: isLast) } catch {
+                throw .failed(error.description)
+            }
+            if let batches, !batches.isEmpty, let partition = targets[id]?.partition {
+                work.append((partition, batches))
+            }
+        }
+        let failure = await withTaskGroup(of: String?.self) { [admin, timeout, work] group in
+            var failure: String?
+            for (index, (partition, batches)) in work.enumerated() where failure == nil {
+                if index >= Self.concurrentPartitionsMax { failure = await group.next() ?? nil }
+                group.addTask { await Self.write(batches, to: partition, admin, timeout: timeout) }
+            }
+            for await result in group { failure = failure ?? result }
+            return failure
+        }
+        if let failure { throw Self.interruption(failure) }
+    }
+
+    /// Writes batches in order. Returns the description of a failure, or nil after a success.
+    private static func write(
+        _ batches: [PartitionRewriter.Batch], to partition: TopicPartition, _ admin: Admin,
+        timeout: Duration
+    ) async -> String? {
+        var remaining = batches[...]
+        var deadline = SystemClock.monotonic() + timeout
+        while let batch = remaining.first {
+            do throws(ClientError) {
+                let results = try await admin.sendToLeaders(.produce(batch.bytes, to: partition))
+                guard try results[partition]?.get() == batch.baseOffset else {
+                    return "Another producer has written to \(partition)."
+                }
+                remaining.removeFirst()
+                deadline = SystemClock.monotonic() + timeout
+            } catch {
+                guard error.isTransient, SystemClock.monotonic() < deadline else {
+                    return "\(partition) cannot be written: \(error)"
+                }
+                await pause(for: retryDelay)
+            }
+        }
+        return nil
+    }
+
+    // MARK: Results
+
+    func keepsOffsets(of topic: RestoredTopic) -> Bool {
+        targets[topic.partitions[0].id]?.keepsOffsets ?? false
+    }
+
+    func recordCount(of topic: RestoredTopic) -> Int64 {
+        topic.partitions.reduce(0) { $0 + (targets[$1.id]?.rewriter.recordCount ?? 0) }
+    }
+
+    /// Returns the offsets in the new topic at which each group continues.
+    func groupOffsets(of topic: RestoredTopic) -> [Identifier: [TopicPartition: CommittedOffset]] {
+        var offsets: [Identifier: [TopicPartition: CommittedOffset]] = [:]
+        for target in topic.partitions.compactMap({ targets[$0.id] }) {
+            for (group, found) in target.rewriter.groupOffsets {
+                offsets[group, default: [:]][target.partition] = CommittedOffset(
+                    found.offset, metadata: found.metadata)
+            }
+        }
+        return offsets
+    }
+}

@@ -1,0 +1,89 @@
+"""The restore of topics into a running cluster, and the drill."""
+
+import glob
+import os
+import shutil
+
+from confluent_kafka import Consumer, KafkaError, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient
+
+from support.console.console_data import client_settings, commit, produce
+from support.storage.backups import LIMIT, OneBroker, read
+
+
+class Topics(OneBroker):
+    def position(self, group, topic):
+        consumer = Consumer(client_settings(self.source, group_id=group))
+        try:
+            return consumer.committed([TopicPartition(topic, 0)], LIMIT)[0].offset
+        finally:
+            consumer.close()
+
+    def test_deleted_topics_return_with_their_offsets_and_their_groups(self):
+        self.source.create_topic("payments", 1)
+        producer = Producer(client_settings(self.source, transactional_id="paying"))
+        producer.init_transactions(LIMIT)
+        for number in range(4):
+            producer.begin_transaction()
+            producer.produce("payments", str(number))
+            producer.flush(LIMIT)
+            (producer.abort_transaction if number == 1 else producer.commit_transaction)(LIMIT)
+        produce(self.source, "orders", [{"value": "purged", "partition": 1}] * 3)
+        client = AdminClient(client_settings(self.source))
+        for result in client.delete_records([TopicPartition("orders", 0, 3), TopicPartition("orders", 1, 3)]).values():
+            result.result(LIMIT)
+        commit(self.source, ["billing"], "orders", [7, 3])
+        commit(self.source, ["audit"], "payments", [4])
+        self.until("the last marker", lambda: len(read(self.source, "payments")) == 3)
+        expected = {topic: read(self.source, topic) for topic in ("orders", "payments")}
+        self.back_up(self.source)
+        self.admin("topics", "--delete", "--topic=orders|payments")
+        self.until("the deletion", lambda: "payments" not in self.admin("topics", "--list"))
+        restore = ["restore", "--from", self.url, "--bootstrap-server", self.source.bootstrap]
+        restore += ["--topic", "orders", "--topic", "payments"]
+
+        self.source.create_topic("other", 1)
+        member = Consumer(client_settings(self.source, group_id="billing"))
+        member.subscribe(["other"])
+        self.until("the assignment", lambda: member.poll(0.1) or member.assignment())
+        self.assertIn("the groups billing have members", self.refused(*restore))
+        self.assertNotIn("orders", self.admin("topics", "--list"))
+        member.close()
+
+        self.assertIn("The group audit continues in payments-0 at 4.", self.tool(*restore).stdout)
+        self.assertEqual({topic: read(self.source, topic) for topic in expected}, expected)
+        self.assertEqual((self.position("billing", "orders"), self.position("audit", "payments")), (7, 4))
+        for topic, partition, offset in (("orders", 1, 3), ("payments", 0, 8)):
+            produce(self.source, topic, [{"value": "new", "partition": partition}])
+            self.assertEqual(read(self.source, topic, partition)[-1], (offset, None, b"new"))
+        self.assertIn("orders:0:3\n", self.admin("get-offsets", "--topic=orders", "--time=-2"))
+
+    def test_other_producers_are_rejected_while_a_restore_fills_a_topic(self):
+        self.source.create_topic("filling", 1, restore_producer_id=1 << 62)
+        producer, errors = Producer(client_settings(self.source)), []
+        producer.produce("filling", "x", on_delivery=lambda error, _: errors.append(error.code()))
+        producer.flush(LIMIT)
+        self.assertEqual(errors, [KafkaError.POLICY_VIOLATION])
+
+
+class Drill(OneBroker):
+    def test_a_drill_passes_for_a_good_backup_and_fails_for_a_source_with_other_records(self):
+        self.variables = {"TMPDIR": self.scratch}
+        node, snapshot = self.source.nodes[1], os.path.join(self.scratch, "snapshot")
+        commit(self.source, ["billing"], "orders", [7, 0])
+        node.terminate()
+        shutil.copytree(node.properties["log.dirs"], snapshot)
+        self.start_restored(self.source)
+        self.fill("orders", "b", 3)
+        self.back_up(self.source)
+        self.fill("orders", "later", 1)
+        drill = ["backup", "drill", "--from", self.url, "--bootstrap-server", self.source.bootstrap]
+        self.assertRegex(self.tool(*drill).stdout, r"orders +13 +equal\nCompared the offsets of 1 group.\n.*passed")
+
+        node.kill()
+        shutil.rmtree(node.properties["log.dirs"])
+        shutil.copytree(snapshot, node.properties["log.dirs"])
+        self.start_restored(self.source)
+        self.fill("orders", "other", 3)
+        self.assertIn("The record at offset 10 of orders-0 is missing or differs", self.refused(*drill))
+        self.assertEqual(glob.glob(os.path.join(self.scratch, "martlet-*")), [])
