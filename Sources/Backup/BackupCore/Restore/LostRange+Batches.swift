@@ -20,7 +20,7 @@ extension LostRange {
             (Int64(open.count)...Self.offsetsMax).contains(offsets.upperBound - offsets.lowerBound)
         else {
             throw BackupError(
-                "\(sentence) These offsets cannot be skipped, because they have no room for the markers of "
+                "\(sentence) These offsets cannot be skipped, because they are fewer than the markers of "
                     + "the open transactions. Pass an earlier --time, or restore the topics with --topic."
             )
         }
