@@ -22,6 +22,7 @@ extension Raft {
         if !discardsCommittedRecords(response.outcome) { recordLeaderContact(now: now) }
         if case .records = response.outcome {
             checkNewVoterCaughtUp(to: response.highWatermark, &effects)
+            checkLostDataRecovered(upTo: response.highWatermark, &effects)
         }
         switch response.outcome {
         case .records(let bytes) where bytes.isEmpty:
@@ -61,16 +62,22 @@ extension Raft {
         }
     }
 
+    /// Lets a replica that lost log data vote again once its log is durable up to the leader's high watermark.
+    ///
+    /// After a leader has committed a record of its own term, its high watermark covers every record that was ever
+    /// committed (Raft §5.4.2). The end of a snapshot does not, and unsynced records could be lost a second time.
+    private mutating func checkLostDataRecovered(
+        upTo leaderHighWatermark: Offset, _ effects: inout [Effect]
+    ) {
+        guard hasLostLogData, leaderHighWatermark <= log.durableEnd, let epoch = log.newestEpoch,
+            epoch.epoch.rawValue == term.rawValue, leaderHighWatermark > epoch.offset
+        else { return }
+        hasLostLogData = false
+        effects.append(.lostLogDataRecovered)
+    }
+
     /// Advances the local high watermark to the leader's, capped at the local log end offset.
     mutating func followHighWatermark(_ leaderHighWatermark: Offset, _ effects: inout [Effect]) {
-        // Once a leader has committed a record of its own term, its high watermark covers every record ever committed
-        // (Raft §5.4.2). A replica that reaches it has recovered any data that it lost.
-        if hasLostLogData, leaderHighWatermark <= log.end, let epoch = log.newestEpoch,
-            epoch.epoch.rawValue == term.rawValue, leaderHighWatermark > epoch.offset
-        {
-            hasLostLogData = false
-            effects.append(.lostLogDataRecovered)
-        }
         let reached = min(leaderHighWatermark, log.end)
         guard reached > highWatermark ?? Offset.none else { return }
         highWatermark = reached

@@ -155,6 +155,22 @@ struct NewVoterTests {
         #expect(quorum.nodes[0].raft?.newVoterWait == .longerLog(on: quorum.nodes[3].id, position))
     }
 
+    @Test(arguments: 1...3)
+    func `a voter with a shortened log votes again only after it has synced the lost records`(
+        seed: UInt64
+    ) throws {
+        var (quorum, leader) = try quorumWithRecords(seed: seed)
+        let victim = (leader + 1) % 3
+        let committed = quorum.nodes[victim].disk.durable
+        quorum.crash(victim)
+        quorum.nodes[victim].corrupt(from: committed - 1)
+        quorum.start(victim)
+        let end = quorum.now + .seconds(5)
+        while quorum.nodes[victim].disk.hasLostLogData, quorum.now < end { quorum.step(until: end) }
+        #expect(!quorum.nodes[victim].disk.hasLostLogData)
+        #expect(quorum.nodes[victim].disk.durable >= committed)
+    }
+
     @Test func `a voter that is known to have lost its log does not confirm a new cluster`() {
         var quorum = newQuorum(seed: 1)
         quorum.nodes[2].disk.hasLostLogData = true
