@@ -21,6 +21,8 @@ struct BrokerHeartbeatManager: Sendable {
         var isConnectionLost = false
         /// The time at which the controller fences the broker unless another heartbeat arrives.
         var deadline: Instant
+        /// The deadline that has already passed, while the controller postpones the fencing (decision 0357).
+        var missedDeadline: Instant?
         /// The highest metadata offset that the broker has reported as replayed.
         var metadataOffset: Offset = .none
         /// The metadata offset that a fenced broker must replay before it is unfenced. This keeps the broker from
@@ -93,6 +95,7 @@ struct BrokerHeartbeatManager: Sendable {
         heartbeatState.lastHeartbeat = now
         heartbeatState.silentSince = now
         heartbeatState.isConnectionLost = false
+        heartbeatState.missedDeadline = nil
         heartbeatState.deadline = now + heartbeatState.effectiveSession
         heartbeatState.metadataOffset = max(heartbeatState.metadataOffset, metadataOffset)
         heartbeatStates[broker] = heartbeatState
@@ -141,6 +144,7 @@ struct BrokerHeartbeatManager: Sendable {
     mutating func extendDeadlines(until deadline: Instant) {
         for (broker, heartbeatState) in heartbeatStates where heartbeatState.deadline < deadline {
             heartbeatStates[broker]?.deadline = deadline
+            heartbeatStates[broker]?.missedDeadline = nil
         }
     }
 
@@ -163,6 +167,30 @@ struct BrokerHeartbeatManager: Sendable {
     func firstExpiredBroker(at now: Instant) -> BrokerID? {
         heartbeatStates.filter { $0.value.canExpire && $0.value.deadline <= now }
             .min { ($0.value.deadline, $0.key) < ($1.value.deadline, $1.key) }?.key
+    }
+
+    /// Returns the deadline that an unfenced broker has missed, or nil if its session has not expired.
+    func expiry(of broker: BrokerID, at now: Instant) -> Instant? {
+        guard let state = heartbeatStates[broker], state.canExpire else { return nil }
+        return state.missedDeadline ?? (state.deadline <= now ? state.deadline : nil)
+    }
+
+    /// Moves the deadline of an expired broker, which still counts as expired until its next heartbeat.
+    mutating func postponeFencing(of broker: BrokerID, until deadline: Instant) {
+        guard var state = heartbeatStates[broker] else { return }
+        (state.missedDeadline, state.deadline) = (state.missedDeadline ?? state.deadline, deadline)
+        heartbeatStates[broker] = state
+    }
+
+    /// Returns the unfenced brokers that may have failed. Such a broker has lost its connection, has sent no heartbeat
+    /// to this controller, or has sent none for half of its session.
+    func silentBrokers(at now: Instant) -> Set<BrokerID> {
+        let silent = heartbeatStates.filter { _, state in
+            guard state.canExpire else { return false }
+            guard let since = state.silentSince, !state.isConnectionLost else { return true }
+            return now - since > state.effectiveSession / 2
+        }
+        return Set(silent.keys)
     }
 
     /// Returns the lowest metadata offset replayed by any of `brokers`, or nil if none of them is tracked.

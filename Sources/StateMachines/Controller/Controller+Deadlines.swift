@@ -10,6 +10,8 @@ extension Controller {
         case nothing
         /// A broker was fenced because its heartbeat deadline expired.
         case fenced(BrokerID)
+        /// Brokers that formed a whole ISR were fenced in one change, because all their heartbeat deadlines expired.
+        case fencedTogether([BrokerID])
         /// Leadership was moved back to preferred replicas.
         case balanced(elections: Int)
         /// Leaderless partitions had an unclean leader election, which may have lost records.
@@ -43,7 +45,7 @@ extension Controller {
         guard active != nil else { return ControllerResult([], .nothing) }
         extendDeadlinesAfterStall(now: now)
         if let expiredBroker = active?.liveness.firstExpiredBroker(at: now) {
-            return fenceExpiredBroker(expiredBroker)
+            return fenceExpiredBroker(expiredBroker, now: now)
         }
         if let due = active?.logComparisons.nextRun, due <= now {
             var draft = draft
@@ -90,15 +92,6 @@ extension Controller {
         guard let due = active?.liveness.nextDeadline else { return }
         guard now - due > settings.stallTolerance else { return }
         active?.liveness.extendDeadlines(until: now + settings.activationGrace)
-    }
-
-    private func fenceExpiredBroker(_ broker: BrokerID) -> ControllerResult<TimerTaskOutcome> {
-        guard let registration = image.broker(broker) else {
-            preconditionFailure("a broker with heartbeat state must be registered")
-        }
-        var draft = draft
-        draft.fence(registration)
-        return ControllerResult(draft.records, .fenced(broker))
     }
 
     private mutating func electUncleanly(now: Instant) -> ControllerResult<TimerTaskOutcome> {

@@ -442,6 +442,8 @@ extension ControllerDriver {
             log.warn(
                 "brokerFenced",
                 ["broker": broker.rawValue, "cause": controller.fencingCause(of: broker).rawValue])
+        case .fencedTogether(let brokers):
+            for broker in brokers { report(.fenced(broker)) }
         case .balanced(let elections): log.info("leadersBalanced", ["elections": elections])
         case .electedUncleanly(let elections):
             log.warn("uncleanElections", ["elections": elections])

@@ -90,6 +90,12 @@ struct PartitionChangeBuilder {
         lastKnown = lastKnown.filter(all.contains)
     }
 
+    /// Removes `brokers` from the ISR, and prevents their election in this change.
+    mutating func exclude(_ brokers: [BrokerID]) {
+        isr.removeAll(where: brokers.contains)
+        acceptable.removeAll(where: brokers.contains)
+    }
+
     /// Returns the `PartitionChangeRecord` for this change, or nil if the partition is unchanged.
     consuming func record() -> PartitionChangeRecord? {
         finishReassignment()

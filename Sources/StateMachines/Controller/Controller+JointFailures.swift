@@ -1,0 +1,82 @@
+internal import Metadata
+internal import Model
+
+/// The handling of brokers that fail at the same time, as in a power loss (decision 0357).
+///
+/// If the controller removed such brokers from an ISR one after the other, it would have to assume that the last broker
+/// has committed records alone. The partition would then wait for that one broker. The controller therefore removes a
+/// broker only when another member of the ISR is known to be alive, or else removes all members in one change.
+extension Controller {
+    /// The longest time by which the controller delays a fencing while it waits for the other members of an ISR.
+    static let jointFailureWaitMax = Duration.seconds(2)
+    /// The interval at which the controller checks whether that wait is over.
+    static let jointFailureCheckInterval = Duration.milliseconds(20)
+
+    /// Returns the other members of the ISRs that contain `broker` and no broker that is known to be alive.
+    func silentPeers(of broker: BrokerID, now: Instant) -> Set<BrokerID> {
+        guard image.hasEligibleLeaderReplicas, let liveness = active?.liveness else { return [] }
+        // Apache Kafka's brokers send heartbeats too rarely for their silence to be evidence.
+        let silent = liveness.silentBrokers(at: now).filter {
+            $0 != broker && image.broker($0)?.isMartlet == true
+        }
+        guard !silent.isEmpty else { return [] }
+        var peers: Set<BrokerID> = []
+        image.forEachPartition { _, _, partition in
+            guard partition.isr.contains(broker),
+                partition.isr.allSatisfy({ $0 == broker || silent.contains($0) })
+            else { return }
+            peers.formUnion(partition.isr)
+        }
+        return peers.subtracting([broker])
+    }
+
+    /// Fences a broker whose session has expired, together with its silent peers. If the session of a silent peer has
+    /// not expired yet, this method only postpones the broker's deadline.
+    mutating func fenceExpiredBroker(_ broker: BrokerID, now: Instant)
+        -> ControllerResult<TimerTaskOutcome>
+    {
+        let peers = silentPeers(of: broker, now: now)
+        let expired = peers.filter { active?.liveness.expiry(of: $0, at: now) != nil }
+        if expired != peers, let since = active?.liveness.expiry(of: broker, at: now),
+            now - since < Self.jointFailureWaitMax
+        {
+            active?.liveness.postponeFencing(
+                of: broker, until: now + Self.jointFailureCheckInterval)
+            return ControllerResult([], .nothing)
+        }
+        let failed = expired.union([broker]).sorted()
+        var draft = draft
+        if !expired.isEmpty { draft.emptyISRs(within: failed) }
+        for id in failed {
+            guard let registration = image.broker(id) else {
+                preconditionFailure("a broker with heartbeat state must be registered")
+            }
+            draft.fence(registration)
+        }
+        return ControllerResult(
+            draft.records, expired.isEmpty ? .fenced(broker) : .fencedTogether(failed))
+    }
+
+    /// Rejects the registration of a restarted broker while the other members of one of its ISRs are silent. The broker
+    /// retries, and succeeds after a heartbeat of another member, or after all members were fenced together.
+    func checkNoJointFailure(with known: BrokerRegistration, now: Instant) throws(ControllerError) {
+        guard !known.isFenced, !silentPeers(of: known.id, now: now).isEmpty else { return }
+        throw ControllerError(
+            .brokerNotAvailable,
+            "The controller is determining which other brokers failed together with broker "
+                + "\(known.id.rawValue). Retry the registration.")
+    }
+}
+
+extension MetadataDraft {
+    /// Empties each ISR that consists of `failed` brokers, so that all of its members become eligible leaders.
+    fileprivate mutating func emptyISRs(within failed: [BrokerID]) {
+        let before = image
+        before.forEachPartition { topic, key, partition in
+            guard partition.isr.count > 1, partition.isr.allSatisfy(failed.contains) else { return }
+            var change = change(of: partition, key, in: topic.name)
+            change.exclude(failed)
+            append(change)
+        }
+    }
+}
