@@ -88,11 +88,13 @@ groups:
           summary: "Broker {{ $labels.broker }} has a slow {{ $labels.cause }} {{ $labels.directory }}"
           description: "Its replicas have left the ISRs that do not need them. Check the disk or the network path."
       - alert: MartletDiskNearlyFull
-        expr: martlet_log_directory_free_bytes / martlet_log_directory_total_bytes < 0.15
+        expr: |
+          martlet_log_directory_free_bytes / martlet_log_directory_total_bytes < 0.15
+          or martlet_log_directory_free_inodes / martlet_log_directory_total_inodes < 0.15
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.directory }} on {{ $labels.instance }} has less than 15% of its space left."
+          summary: "{{ $labels.directory }} on {{ $labels.instance }} has less than 15% of its space or inodes left."
           description: "Enlarge the disk, shorten the retention, or move replicas with `martlet cluster rebalance`."
       - alert: MartletCorruptSegments
         expr: martlet_log_damaged_segments > 0

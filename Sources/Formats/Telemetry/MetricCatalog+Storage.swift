@@ -15,6 +15,12 @@ extension MetricCatalog {
     public static let directoryTotalBytes = MetricDefinition(
         "martlet_log_directory_total_bytes", .gauge, labels: ["directory"],
         "Size of the file system of a log directory, in bytes.")
+    public static let directoryFreeInodes = MetricDefinition(
+        "martlet_log_directory_free_inodes", .gauge, labels: ["directory"],
+        "Free inodes of the file system of a log directory, if the file system limits them.")
+    public static let directoryTotalInodes = MetricDefinition(
+        "martlet_log_directory_total_inodes", .gauge, labels: ["directory"],
+        "All inodes of the file system of a log directory, if the file system limits them.")
     public static let fullDirectories = MetricDefinition(
         "martlet_full_log_directories", .gauge,
         "Log directories that reject appends because their disk is full.")
@@ -85,6 +91,7 @@ extension MetricCatalog {
     static let storageTable: [MetricDefinition] = [
         logSize, flushes, flushedFiles, fullDirectories, stalledDirectories, offlineDirectories,
         cordonedDirectories, directoryFreeBytes, directoryTotalBytes,
+        directoryFreeInodes, directoryTotalInodes,
         remainingLogs, remainingSegments,
         maxDirtyPercent, uncleanablePartitions, maxCompactionDelay, cleanerRecopyPercent,
         maxCleanTime, cleanings, cleanerBytes,

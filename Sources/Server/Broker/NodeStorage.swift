@@ -28,14 +28,16 @@ final class NodeStorage {
         self.bootstrap = bootstrap
     }
 
-    /// Reserves disk space for the metadata log. If the disk is already full, the space that the previous process
-    /// reserved is released immediately, because opening logs may need to write.
+    /// The steps of the reserve that a start on a full disk may release, because opening logs writes files.
+    private static let startupSteps = 4
+
+    /// Sets up the reserve of a log directory. If the disk is already full, a part of the space that the previous
+    /// process reserved is released immediately.
     private static func reserveSpace(
-        in metadataDirectory: LockedLogDirectory, _ all: [LogDirectoryHandle],
-        _ fileSystem: any FileSystem,
+        in directory: LogDirectoryHandle, _ all: [LogDirectoryHandle], _ fileSystem: any FileSystem,
         _ log: Log
     ) throws(FileError) {
-        let path = metadataDirectory.directory.path
+        let path = directory.path
         let volume = try fileSystem.volume(of: path)
         let neighbours = all.filter { handle in
             do throws(FileError) {
@@ -49,19 +51,22 @@ final class NodeStorage {
             for handle in neighbours where handle.markFull() {
                 log.error(
                     "diskFull",
-                    ["directory": handle.path, "cause": "no free space for the metadata log"])
+                    ["directory": handle.path, "cause": "a write needed the reserved space"])
             }
         }
-        metadataDirectory.handle.reserve = reserve
+        directory.reserve = reserve
         do throws(FileError) {
-            try reserve.allocate()
-            if try fileSystem.freeBytes(at: path) < LogDirectoryHandle.freeBytesMin {
-                _ = try reserve.release()
+            if directory.hasRoomForAppends(try FileSystemUsage(at: path, on: fileSystem)) {
+                return try reserve.allocate()
             }
         } catch {
             guard error.kind == .noSpace else { throw error }
-            metadataDirectory.handle.markFull()
-            log.error("diskFull", ["directory": path, "cause": error])
+        }
+        directory.markFull()
+        log.error("diskFull", ["directory": path, "cause": "no free space or inodes at startup"])
+        for _ in 0..<startupSteps {
+            guard try fileSystem.freeBytes(at: path) < reserve.size / 4 else { return }
+            try reserve.release(for: .metadata)
         }
     }
 
@@ -77,12 +82,16 @@ final class NodeStorage {
         else {
             preconditionFailure("the validated directories must include the metadata directory")
         }
-        do throws(FileError) {
-            try reserveSpace(
-                in: metadataDirectory, checked.directories.map(\.handle), world.fileSystem, log)
-        } catch {
-            throw StartError(
-                LogDirectory.errorMessage(for: .file(error), at: metadataDirectory.directory.path))
+        let handles = checked.directories.map(\.handle)
+        for handle in handles {
+            do throws(FileError) {
+                try reserveSpace(in: handle, handles, world.fileSystem, log)
+            } catch  where handle === metadataDirectory.handle {
+                throw StartError(LogDirectory.errorMessage(for: .file(error), at: handle.path))
+            } catch {
+                // Loading the logs of this directory takes it offline if its disk has failed.
+                log.warn("diskReserveFailed", ["directory": handle.path, "cause": error])
+            }
         }
         do throws(MetadataStoreError) {
             let metadata = try MetadataStore.open(

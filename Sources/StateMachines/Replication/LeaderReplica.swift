@@ -197,6 +197,16 @@ public struct LeaderReplica: Sendable {
         return change
     }
 
+    /// Returns true if a follower whose disk is full may join the ISR. The follower must have the whole log, unless
+    /// the leader needs the follower to make the records of earlier epochs readable.
+    ///
+    /// - Parameter receivesWrites: True if the partition accepts writes on a full disk. The follower would leave the
+    ///   ISR again with each write, so it joins only if the ISR is below `min.insync.replicas`.
+    public func admitsFullFollower(at offset: Offset, receivesWrites: Bool) -> Bool {
+        guard !hasEnoughInSync else { return offset >= logEnd && !receivesWrites }
+        return offset >= logEnd || !isHighWatermarkCurrent
+    }
+
     /// Proposes the leader recovery state RECOVERED, once the log has been recovered after an unclean leader election.
     public mutating func recoveryFinished() -> ISRChange? {
         defer { assertInvariants() }

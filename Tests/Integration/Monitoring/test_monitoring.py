@@ -69,6 +69,7 @@ FAULTS = [
     ("LogDirectoryUnavailable", {"martlet_stalled_log_directories": "1x60"}),
     ("SlowReplica", {'martlet_slow_replicas{broker="2",cause="disk",directory="/data"}': "1x60"}),
     ("DiskNearlyFull", {"martlet_log_directory_free_bytes": "10x60"}),
+    ("DiskNearlyFull", {"martlet_log_directory_free_inodes": "10x60", "martlet_log_directory_total_inodes": "99x60"}),
     ("CorruptSegments", {"martlet_log_damaged_segments": "1x60"}),
     ("RecordsSetAside", {'martlet_set_aside_entries{impact="committed"}': "1x60"}),
     ("RecordsLost", {'martlet_set_aside_entries{impact="lost"}': "1x60"}),

@@ -5,25 +5,30 @@ import time
 import unittest
 
 from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AdminClient, NewTopic
 
 from support.cluster import Cluster, run
+from support.console.console_data import commit, committed, produce
 from support.storage.small_disk import MIB, SKIP_REASON, SmallDisk
 
 
 @unittest.skipIf(SKIP_REASON, SKIP_REASON)
 class FullDisk(unittest.TestCase):
-    def begin(self, **settings):
-        self.cluster = Cluster(1, **settings)
+    def begin(self, nodes=1, inodes=None, **settings):
+        self.cluster = Cluster(nodes, **settings)
         self.addCleanup(self.cluster.stop)
-        self.node = self.cluster.nodes[1]
-        self.disk = SmallDisk(os.path.join(self.node.directory, "data"))
-        self.addCleanup(self.disk.unmount)
+        self.disks = []
+        for node in self.cluster.nodes.values():
+            self.disks.append(SmallDisk(os.path.join(node.directory, "data"), inodes=inodes))
+            self.addCleanup(self.disks[-1].unmount)
+        self.node, self.disk = self.cluster.nodes[1], self.disks[0]
         self.addCleanup(self.end)
         self.cluster.start()
 
     def end(self):
-        if self.node.process.poll() is None:
-            self.node.kill()
+        for node in self.cluster.nodes.values():
+            if node.process.poll() is None:
+                node.kill()
 
     def producer(self, **settings):
         return Producer(
@@ -151,3 +156,49 @@ class FullDisk(unittest.TestCase):
         after, failed = self.write(producer, "orders", 20)
         self.assertEqual(failed, [])
         self.assertEqual(len(after), 20)
+
+    def test_records_stay_readable_and_offsets_can_be_committed_after_a_restart_on_full_disks(self):
+        # No periodic checkpoint stores the high watermark, so the new leader needs a follower to restore it.
+        self.begin(
+            3,
+            min_insync_replicas=2,
+            offsets_topic_num_partitions=1,
+            replica_high_watermark_checkpoint_interval_ms=600_000,
+        )
+        self.cluster.create_topic("orders")
+        acknowledged, failed = self.write(self.producer(), "orders", 20)
+        self.assertEqual(failed, [])
+        commit(self.cluster, ["billing"], "orders", [1])
+        # The followers' disks fill up first, so the leader has records that no follower has.
+        leader = self.cluster.leader("orders", 0)
+        for number, disk in enumerate(self.disks, 1):
+            if number != leader:
+                disk.fill()
+        self.write(self.producer(acks="1"), "orders", 12)
+        for node in self.cluster.nodes.values():
+            node.pause()
+        self.disks[leader - 1].fill()
+        self.cluster.kill_and_restart()
+        self.assertLessEqual(set(acknowledged.values()), set(self.read("orders", 32)))
+        commit(self.cluster, ["billing"], "orders", [20])
+        self.assertEqual(committed(self.cluster, "billing"), [20])
+        _, failed = self.write(self.producer(**{"message.timeout.ms": 1000}), "orders", 1)
+        self.assertTrue(failed, "an ordinary write used the reserved space")
+
+    def test_deleted_topics_yield_before_the_inodes_run_out(self):
+        self.begin(inodes=512)
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
+        # Without retention, the files of a deleted topic wait only for file.delete.delay.ms.
+        for retention_ms in (86_400_000, 0):
+            run(
+                *("configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--broker-defaults"),
+                *("--add-config", f"deleted.topic.retention.ms={retention_ms}"),
+            )
+            for number in range(12):
+                topic = f"short-lived-{retention_ms}-{number}"
+                admin.create_topics([NewTopic(topic, 15, 1)])[topic].result(30)
+                began = time.monotonic()
+                produce(self.cluster, topic, [{"value": b"x", "partition": p} for p in range(15)])
+                self.assertLess(time.monotonic() - began, 30, "the write waited for file.delete.delay.ms")
+                admin.delete_topics([topic])[topic].result(30)
+        self.wait_for("deletedTopicReleased")

@@ -9,7 +9,7 @@ import Testing
 @testable import LogManager
 @testable import ServerCore
 
-@Suite("Disk space reserve for the metadata log")
+@Suite("Scarce disk space and the disk reserve")
 struct DiskReserveTests {
     private final class CallCounter: @unchecked Sendable {
         // SAFETY: each test runs on a single thread.
@@ -26,7 +26,7 @@ struct DiskReserveTests {
         return try DiskReserve(in: "/data", on: system) { calls.count += 1 }
     }
 
-    @Test func `the first write to a full disk releases the disk reserve and is retried`()
+    @Test func `the first write to a full disk releases a step of the reserve and is retried`()
         throws
     {
         let system = MemoryFileSystem()
@@ -38,7 +38,7 @@ struct DiskReserveTests {
             attempts += 1
             guard attempts > 1 else { throw full }
             #expect(calls.count == 1)
-            #expect(!system.exists("/data/.martlet_reserve"))
+            #expect(reserve.missingBytes == reserve.size / 16)
             return true
         }
         #expect(written)
@@ -46,7 +46,41 @@ struct DiskReserveTests {
         #expect(throws: full) {
             try reserve.withFallback { () throws(LogError) in throw full }
         }
-        #expect(calls.count == 1)
+        #expect(calls.count == 16)
+        #expect(!system.exists("/data/.martlet_reserve"))
+    }
+
+    @Test
+    func `each purpose leaves a part of the reserve to more important writes, also on restart`()
+        throws
+    {
+        let system = MemoryFileSystem()
+        system.free = 256 << 20
+        try make(system).allocate()
+        let purposes: [DiskReserve.Purpose] = [.coordinatorState, .recovery, .metadata]
+        var results: [[Int]] = []
+        for purpose in purposes {
+            let reserve = try make(system)
+            while try reserve.release(for: purpose) {}
+            let held = try DiskReserve.size(in: "/data", on: system) ?? 0
+            results.append([Int(held >> 20), purposes.count(where: reserve.admits)])
+        }
+        #expect(results == [[8, 3], [4, 2], [0, 1]])
+    }
+
+    @Test func `the scarcer of bytes and inodes determines the pressure on a disk`() {
+        let cases: [(bytes: Int64, inodes: Int64?, pressure: FileSystemUsage.Pressure)] = [
+            (150, nil, .ample), (149, nil, .low), (99, nil, .critical), (150, 150, .ample),
+            (900, 149, .low), (149, 99, .critical), (99, 900, .critical),
+        ]
+        for (bytes, inodes, pressure) in cases {
+            let usage = FileSystemUsage(
+                freeBytes: bytes, totalBytes: 1_000,
+                inodes: inodes.map { InodeCounts(free: $0, total: 1_000) })
+            #expect(usage.pressure == pressure, "\(usage)")
+        }
+        let large = FileSystemUsage(freeBytes: 6 << 30, totalBytes: 1 << 40, inodes: nil)
+        #expect(large.pressure == .ample)
     }
 
     @Test func `errors other than a full disk do not release the disk reserve`() throws {
@@ -55,11 +89,10 @@ struct DiskReserveTests {
         #expect(throws: LogError.closed) {
             try reserve.withFallback { () throws(LogError) in throw .closed }
         }
-        #expect(reserve.isHeld)
+        #expect(reserve.missingBytes == 0)
     }
 
-    @Test func `the disk reserve is a fraction of free space and keeps its size on restart`() throws
-    {
+    @Test func `the disk reserve is a fraction of the disk and keeps its size on restart`() throws {
         let system = MemoryFileSystem()
         system.free = 64 << 20
         let first = try make(system)
@@ -81,14 +114,14 @@ struct DiskReserveTests {
         try reserve.allocate()
         #expect(handle.markFull())
         #expect(!handle.markFull())
-        #expect(try reserve.release())
+        while try reserve.release(for: .metadata) {}
         system.free = 4 << 20
         #expect(try !handle.recheckFreeSpace(on: system))
         #expect(handle.isFull)
         system.free = 5 << 20
         #expect(try handle.recheckFreeSpace(on: system))
         #expect(!handle.isFull)
-        #expect(reserve.isHeld)
+        #expect(reserve.missingBytes == 0)
     }
 
     /// In this test, two of the three log directories share a disk.
@@ -113,7 +146,7 @@ struct DiskReserveTests {
                 clusterID: "test", directories: directories, handles: handles,
                 configuration: node.configuration), world: node.world, log: node.log)
         #expect(handles.map(\.isFull) == [false, false, false])
-        #expect(try storage.metadata.reserve?.release() == true)
+        #expect(try storage.metadata.reserve?.release(for: .metadata) == true)
         #expect(handles.map(\.isFull) == [true, true, false])
     }
 }

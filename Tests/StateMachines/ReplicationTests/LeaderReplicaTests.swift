@@ -24,6 +24,25 @@ func leader(
         minInSync: minInSync, now: at(0))
 }
 
+@Suite("Followers with a full disk")
+struct FullFollowerAdmissionTests {
+    @Test func `a full follower joins the ISR only if it delays no write, or if reads need it`() {
+        // The leader's epoch starts at offset 5, and its log ends at offset 8.
+        let cases: [(minInSync: Int, committed: Offset, offset: Offset, isAdmitted: [Bool])] = [
+            (1, 5, 8, [true, false]), (1, 5, 5, [false, false]), (2, 5, 8, [true, true]),
+            (2, 5, 5, [false, false]), (2, 3, 5, [true, true]),
+        ]
+        for (minInSync, committed, offset, isAdmitted) in cases {
+            var it = leader(state(isr: [1]), end: 5, highWatermark: committed, minInSync: minInSync)
+            it.appended(upTo: 8, now: at(0))
+            let results = [false, true].map {
+                it.admitsFullFollower(at: offset, receivesWrites: $0)
+            }
+            #expect(results == isAdmitted, "\(minInSync), \(committed), \(offset)")
+        }
+    }
+}
+
 @Suite("Log start offsets of replicas")
 struct LowestLogStartTests {
     @Test

@@ -42,12 +42,15 @@ final class DiskSpaceSeries {
     private static func measure(_ path: String, _ node: Node) -> [MetricSample] {
         let fileSystem = node.world.fileSystem
         do throws(FileError) {
-            let (free, total) = (
-                try fileSystem.freeBytes(at: path), try fileSystem.totalBytes(at: path)
-            )
-            return [
-                MetricSample(MetricCatalog.directoryFreeBytes, [path], free),
-                MetricSample(MetricCatalog.directoryTotalBytes, [path], total),
+            let usage = try FileSystemUsage(at: path, on: fileSystem)
+            let bytes = [
+                MetricSample(MetricCatalog.directoryFreeBytes, [path], usage.freeBytes),
+                MetricSample(MetricCatalog.directoryTotalBytes, [path], usage.totalBytes),
+            ]
+            guard let inodes = usage.inodes else { return bytes }
+            return bytes + [
+                MetricSample(MetricCatalog.directoryFreeInodes, [path], inodes.free),
+                MetricSample(MetricCatalog.directoryTotalInodes, [path], inodes.total),
             ]
         } catch {
             node.log.write(

@@ -86,7 +86,7 @@ extension RaftDriver {
             guard error.kind == .noSpace || error.kind == .notFound else { return fail("\(error)") }
             node.log.setAsideFailed(task.entry, error)
             do throws(FileError) {
-                if error.kind == .noSpace { _ = try store.reserve?.release() }
+                if error.kind == .noSpace { try store.reserve?.release(for: .metadata) }
             } catch {
                 return fail("\(error)")
             }

@@ -18,8 +18,6 @@ package final class DeletedLogInventory: Sendable {
         case release
     }
 
-    /// The free space below which logs are released early. On a small disk the limit is a tenth of the disk's size.
-    static let freeBytesMin: Int64 = 4 << 30
     /// The maximum number of logs that one sweep moves into the store, so that other background work gets its turn.
     static let movesPerSweepMax = 200
 
@@ -229,7 +227,8 @@ extension DeletedLogInventory {
                     "deletedTopicReleased",
                     [
                         "topic": logs[0].name.topic, "directory": directory.path, "bytes": size,
-                        "cause": "The disk is low on space. This copy can no longer be undeleted.",
+                        "cause":
+                            "The disk is low on space or inodes. This copy can no longer be undeleted.",
                     ])
                 releasedEarly(logs[0].key.topicID)
             }
@@ -246,13 +245,9 @@ extension DeletedLogInventory {
         }
 
         private func isLowOnSpace() throws(FileError) -> Bool {
-            let total = try store.fileSystem.totalBytes(at: directory.path)
-            let free = try store.fileSystem.freeBytes(at: directory.path)
-            // A full directory accepts writes again when it has its minimum and the metadata log's reserve.
-            let needed =
-                directory.isFull
-                ? LogDirectoryHandle.freeBytesMin + (directory.reserve?.size ?? 0) : 0
-            return free < max(min(DeletedLogInventory.freeBytesMin, total / 10), needed)
+            let usage = try FileSystemUsage(at: directory.path, on: store.fileSystem)
+            return usage.pressure == .critical
+                || directory.isFull && !directory.hasRoomForAppends(usage)
         }
 
         /// Returns true if the checkpoint files no longer list the log. On a full disk the log is removed before that,

@@ -3,6 +3,7 @@ package import Model
 package import Ports
 package import ServerCore
 internal import Synchronization
+package import Telemetry
 
 /// One of the node's log directories, with its ID, its I/O threads and its health state.
 ///
@@ -24,6 +25,7 @@ package final class LogDirectoryHandle: Sendable {
 
     private let failed = Atomic<Bool>(false)
     private let full = Atomic<Bool>(false)
+    private let low = Atomic<Bool>(false)
     private let stalled = Atomic<Bool>(false)
     /// The deleted logs that may still have entries in the checkpoint files, each with the checkpoint round in which it
     /// was deleted.
@@ -69,10 +71,13 @@ package final class LogDirectoryHandle: Sendable {
 
     // MARK: Disk space
 
-    /// True while the disk is full. Appends are rejected, and reads continue.
+    /// True while the disk is full. Appends are rejected unless they may use the reserve, and reads continue.
     package var isFull: Bool { full.load(ordering: .acquiring) }
 
-    /// The space reserved for the metadata log, if that log is in this directory.
+    /// True while bytes or inodes are scarce. Files that the node can lose without harm must then be removed at once.
+    package var isLowOnSpace: Bool { isFull || low.load(ordering: .relaxed) }
+
+    /// The space reserved for the metadata log, for recovery and for internal topics. Nil until the node has started.
     package var reserve: DiskReserve? {
         get { storedReserve.withLock { $0 } }
         set { storedReserve.withLock { $0 = newValue } }
@@ -82,12 +87,30 @@ package final class LogDirectoryHandle: Sendable {
     @discardableResult
     package func markFull() -> Bool { !full.exchange(true, ordering: .acquiringAndReleasing) }
 
-    /// Clears the full state and returns true if enough space is free again. Blocks on disk I/O.
+    /// Marks the directory as full and releases a step of the reserve, after a write for `purpose` has run out of
+    /// space. The caller retries the write later. Returns true if the directory was not full before.
+    @discardableResult
+    package func ranOutOfSpace(for purpose: DiskReserve.Purpose, log: Log) -> Bool {
+        let isNew = markFull()
+        do throws(FileError) {
+            try reserve?.release(for: purpose)
+        } catch {
+            log.write(
+                .warn, "diskReserveReleaseFailed", peer: path, ["directory": path, "cause": error])
+        }
+        return isNew
+    }
+
+    /// Returns true if the disk has the space that the directory needs to restore its reserve and to accept appends.
+    package func hasRoomForAppends(_ usage: FileSystemUsage) -> Bool {
+        usage.hasRoom(for: Self.freeBytesMin + (reserve?.missingBytes ?? 0))
+    }
+
+    /// Measures the disk. Clears the full state and returns true if enough space is free again. Blocks on disk I/O.
     func recheckFreeSpace(on fileSystem: any FileSystem) throws(FileError) -> Bool {
-        guard isFull else { return false }
-        let reserve = reserve
-        let owed = reserve.map { $0.isHeld ? 0 : $0.size } ?? 0
-        guard try fileSystem.freeBytes(at: path) >= Self.freeBytesMin + owed else { return false }
+        let usage = try FileSystemUsage(at: path, on: fileSystem)
+        low.store(usage.pressure >= .low, ordering: .relaxed)
+        guard isFull, hasRoomForAppends(usage) else { return false }
         try reserve?.allocate()
         return full.exchange(false, ordering: .acquiringAndReleasing)
     }

@@ -60,7 +60,7 @@ struct LogDirectoryValidator {
         return found
     }
 
-    /// Returns true if the directory has a `DiskReserve` for the metadata log, which lets it start on a full disk. An
+    /// Returns true if the directory has a `DiskReserve`, which lets it start on a full disk. An
     /// unreadable reserve counts as none.
     private func hasReserve(_ path: String) -> Bool {
         do throws(FileError) {

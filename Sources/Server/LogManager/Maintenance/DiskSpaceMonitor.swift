@@ -1,37 +1,58 @@
 internal import LogStorage
+internal import Model
 internal import Ports
 internal import ServerCore
 internal import Telemetry
 
-/// A monitor for log directories whose disk is full. Every second, until space is available, it runs retention and
-/// measures the free space. Runs on the metadata loop.
+/// A monitor that measures the free bytes and inodes of each log directory every second. It makes the shards free space
+/// in a directory that is low on either resource, and reopens a full directory for writes. Runs on the metadata loop.
 final class DiskSpaceMonitor {
     static let interval = Duration.seconds(1)
+    /// The number of checks between two retention passes while a directory is low on space. A full directory causes a
+    /// pass in every check.
+    private static let checksPerRetentionPass = 10
 
     private let node: Node
-    private let directories: [LockedLogDirectory]
+    private let directories: [LogDirectoryHandle]
     private let shards: [LoopBound<any LogMaintainer>]
     private let gauge: Gauge
+    /// The directories whose background thread has yet to finish a measurement.
+    private var measuring: Set<DirectoryID> = []
+    /// The number of consecutive checks in which a directory was low on space.
+    private var lowCheckCount = 0
 
     init(node: Node, directories: [LockedLogDirectory], shards: [LoopBound<any LogMaintainer>]) {
         self.node = node
-        self.directories = directories
+        self.directories = directories.map(\.handle)
         self.shards = shards
         gauge = node.metrics.gauge(MetricCatalog.fullDirectories)
     }
 
     func check() {
-        let full = directories.map(\.handle).filter { $0.isFull && !$0.isOffline }
-        gauge.set(Int64(full.count))
-        guard !full.isEmpty else { return }
-        for shard in shards { shard.post { $0.begin(.retention) } }
-        for handle in full { measure(handle) }
+        let online = directories.filter { !$0.isOffline }
+        let fullCount = online.count(where: \.isFull)
+        gauge.set(Int64(fullCount))
+        if online.contains(where: \.isLowOnSpace) {
+            let runsRetention = fullCount > 0 || lowCheckCount % Self.checksPerRetentionPass == 0
+            lowCheckCount += 1
+            for shard in shards {
+                shard.post { shard in
+                    shard.endDeleteDelays()
+                    if runsRetention { shard.begin(.retention) }
+                }
+            }
+        } else {
+            lowCheckCount = 0
+        }
+        for handle in online where measuring.insert(handle.id).inserted { measure(handle) }
     }
 
     /// Measures free space on the directory's background thread, so that a hung disk does not block the loop.
     private func measure(_ handle: LogDirectoryHandle) {
         let (fileSystem, log) = (node.world.fileSystem, node.log)
+        let me = LoopBound(self, on: node.world.metadataLoop)
         handle.background.perform {
+            defer { me.post { _ = $0.measuring.remove(handle.id) } }
             do throws(FileError) {
                 guard try handle.recheckFreeSpace(on: fileSystem) else { return }
                 log.info("diskSpaceAvailable", ["directory": handle.path])

@@ -13,6 +13,8 @@ package protocol LogMaintainer: AnyObject, SendableMetatype {
         _ points: [TopicPartition: Offset], in directory: DirectoryID, of round: Int)
     /// Starts a maintenance pass over all logs, unless a pass of the same kind is in progress.
     func begin(_ round: MaintenanceRound)
+    /// Removes the deleted files of the directories that are low on space, without waiting for `file.delete.delay.ms`.
+    func endDeleteDelays()
     /// Starts the maintenance passes that close files on all shards, if file descriptors are scarce.
     func releaseDescriptorsIfDue()
     /// Removes the state of expired producers.

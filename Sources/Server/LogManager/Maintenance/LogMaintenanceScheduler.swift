@@ -221,7 +221,7 @@ package final class LogMaintenanceScheduler {
             failDirectory(open, "checkpointWriteFailed", "\(error)")
             return
         }
-        guard open.handle.markFull() else { return }
+        guard open.handle.ranOutOfSpace(for: .recovery, log: node.log) else { return }
         node.log.error("diskFull", ["directory": open.handle.path, "cause": error])
     }
 

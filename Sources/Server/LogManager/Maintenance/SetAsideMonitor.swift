@@ -82,7 +82,7 @@ package final class SetAsideMonitor: Sendable {
         }
         withStore(of: directory) { store throws(FileError) in
             for (entry, _) in registry.entries(in: directory.path)
-            where registry.isExpired(entry, now: now) {
+            where registry.isExpired(entry, now: now, isDiskLow: directory.isLowOnSpace) {
                 try store.remove(entry)
                 node.log.info(
                     "setAsideRecordsExpired", ["partition": entry.partition, "id": entry.id])

@@ -14,6 +14,9 @@ package final class LogMaintenance: LogMaintainer {
     package var recoveryRound = 0
     /// The kinds of maintenance passes that are in progress.
     var rounds: Set<MaintenanceRound> = []
+    /// The removals of deleted files that wait for `file.delete.delay.ms`, by a number that reflects their order.
+    private var delayedRemovals: [Int: (directory: LogDirectoryHandle, remove: () -> Void)] = [:]
+    private var delayedRemovalCount = 0
 
     init(_ replicaManager: ReplicaManager) {
         self.replicaManager = replicaManager
@@ -207,14 +210,32 @@ package final class LogMaintenance: LogMaintainer {
                 }
             }
         }
-        guard !directory.isFull else {
-            // The disk is full, so delete the files without the delay.
+        guard !directory.isLowOnSpace else {
             run { () throws(FileError) in try removal.perform(on: fileSystem) }
             return
         }
         run { () throws(FileError) in try removal.rename(on: fileSystem) }
-        context.loop.scheduleTimer(at: context.loop.now + partition.settings.deleteDelay) {
+        delayRemoval(in: directory, by: partition.settings.deleteDelay) {
             run { () throws(FileError) in try removal.perform(on: fileSystem) }
+        }
+    }
+
+    /// Runs `remove` after `delay`, or earlier if the directory becomes low on space.
+    func delayRemoval(
+        in directory: LogDirectoryHandle, by delay: Duration, _ remove: @escaping () -> Void
+    ) {
+        delayedRemovalCount += 1
+        let number = delayedRemovalCount
+        delayedRemovals[number] = (directory, remove)
+        context.loop.scheduleTimer(at: context.loop.now + delay) {
+            self.delayedRemovals.removeValue(forKey: number)?.remove()
+        }
+    }
+
+    package func endDeleteDelays() {
+        guard !context.isClosed else { return }
+        for number in delayedRemovals.filter(\.value.directory.isLowOnSpace).keys.sorted() {
+            delayedRemovals.removeValue(forKey: number)?.remove()
         }
     }
 }

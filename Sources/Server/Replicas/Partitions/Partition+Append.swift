@@ -35,7 +35,7 @@ extension Partition {
             outcome.currentLeader = currentLeader
             return .rejected(outcome)
         }
-        guard !directory.isFull else {
+        guard hasSpaceAsLeader(isTransactionMarker: part.end != nil) else {
             return .rejected(.failure(.kafkaStorageError, directory.noSpace.description))
         }
         guard part.isFromCoordinator || replicaManager.descriptors.mayOpenFiles() else {
@@ -261,7 +261,7 @@ extension Partition {
     /// Appends records that this follower fetched from the leader. Throws if they do not continue the log.
     func appendFetched(_ records: SharedBytes) throws(LogError) {
         guard !records.isEmpty, !isSwappingLog else { return }
-        guard !directory.isFull else { throw directory.noSpace }
+        guard hasSpaceAsFollower(for: records) else { throw directory.noSpace }
         defer {
             // If the disk filled up during the append, only the first of several segments may have been written. If the
             // batch that contains the log start offset was not written, the log now ends at that batch's base offset.

@@ -74,7 +74,8 @@ extension Partition {
     ) -> FetchPartitionResult? {
         guard leader != nil, !target.hasDiverged else { return nil }
         let isEligible =
-            !target.isFollowerDiskFull && replicaManager.isEligibleForISR(follower, brokerEpoch)
+            (!target.isFollowerDiskFull || admitsFullFollower(at: target.fetchOffset))
+            && replicaManager.isEligibleForISR(follower, brokerEpoch)
             && max(target.logStartOffset, .zero) >= log.earliestOffset
             && !replicaManager.isKeptOutOfISR(follower, of: self)
         guard

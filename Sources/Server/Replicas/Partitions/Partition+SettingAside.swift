@@ -81,7 +81,7 @@ extension Partition {
         let task = SetAsideCopyTask(
             tail, as: entry,
             in: SetAsideStore(in: directory.path, on: context.node.world.fileSystem),
-            minFreeBytes: LogDirectoryHandle.freeBytesMin)
+            minFreeBytes: directory.isFull ? 0 : LogDirectoryHandle.freeBytesMin)
         let (source, directory, epoch) = (log, directory, follower?.leaderEpoch)
         let finish = { [self] (error: FileError?) in
             guard !context.isClosed else { return }
@@ -124,6 +124,9 @@ extension Partition {
         _ entry: SetAsideEntry, _ error: FileError, in directory: LogDirectoryHandle
     ) {
         if !isOffline { context.node.log.setAsideFailed(entry, error) }
+        if error.kind == .noSpace, directory.isFull {
+            directory.ranOutOfSpace(for: .recovery, log: context.node.log)
+        }
         // Retention, compaction or a move may have removed a file during the copy, which is not a disk failure.
         if error.kind != .noSpace, error.kind != .notFound, error.kind != .tooManyOpenFiles {
             replicaManager.failDirectory(directory, .file(error), name)

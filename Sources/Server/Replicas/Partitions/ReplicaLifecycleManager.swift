@@ -365,7 +365,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
     ) {
         guard let path = rename(name, in: directory, renaming) else { return }
         let round = directory.round
-        context.loop.scheduleTimer(at: context.loop.now + delay) {
+        replicaManager.maintenance.delayRemoval(in: directory, by: delay) {
             self.removeDeleted([path], in: directory, since: round)
         }
     }

@@ -136,7 +136,10 @@ package final class ReplicaManager {
             failDirectory(partition.directory, error, partition.name)
             return
         }
-        guard partition.directory.markFull() else { return }
+        // An append that was rejected because the directory is full has not tried to write.
+        guard error != partition.directory.noSpace,
+            partition.directory.ranOutOfSpace(for: partition.reservePurpose, log: context.node.log)
+        else { return }
         context.node.log.error(
             "diskFull",
             ["directory": partition.directory.path, "partition": partition.name, "cause": error])

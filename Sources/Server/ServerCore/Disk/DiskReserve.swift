@@ -3,28 +3,48 @@ internal import Model
 public import Ports
 internal import Synchronization
 
-/// The `.martlet_reserve` file, which reserves disk space for the metadata log.
+/// The `.martlet_reserve` file of a log directory, which reserves disk space for the writes that keep a node with a
+/// full disk in the cluster and its records readable (decision 0358).
 ///
-/// A node that cannot write its metadata log can neither vote nor follow the quorum. A full disk would thus remove it
-/// from the cluster although it could still serve reads. When a metadata write runs out of space, the reserve is
-/// released and the write is retried once. All other appends on that disk are blocked until the reserve has been
-/// restored.
+/// When such a write runs out of space, the file shrinks by one step. Each `Purpose` must leave a part of the reserve
+/// to the more important purposes. All other appends on that disk are blocked until the reserve has been restored.
 public final class DiskReserve: Sendable {
+    /// The kinds of writes that may use the reserve, from the least to the most important.
+    public enum Purpose: Sendable {
+        /// The state of the coordinators, such as offset commits. These writes may use half of the reserve.
+        case coordinatorState
+        /// The writes that make records readable or that free space. They may use three quarters of the reserve.
+        case recovery
+        /// The metadata log and the votes of the quorum, which may use the whole reserve.
+        case metadata
+
+        /// The number of steps that this purpose must leave in the reserve.
+        fileprivate var keptSteps: Int64 {
+            switch self {
+            case .coordinatorState: DiskReserve.stepCount / 2
+            case .recovery: DiskReserve.stepCount / 4
+            case .metadata: 0
+            }
+        }
+    }
+
     static let name = ".martlet_reserve"
     static let sizeMin: Int64 = 256 << 10
-    static let sizeMax: Int64 = 16 << 20
-    /// The divisor that limits the size of a new disk reserve to a fraction of the free space, so that the reserve
-    /// stays small on a small disk.
-    static let freeSpaceDivisor: Int64 = 16
+    static let sizeMax: Int64 = 64 << 20
+    /// The divisor that limits the reserve to a fraction of a small disk.
+    static let diskSizeDivisor: Int64 = 16
+    static let stepCount: Int64 = 16
 
+    /// The size in bytes of the complete reserve.
     public let size: Int64
     private let path: String
     private let fileSystem: any FileSystem
-    private let held = Atomic<Bool>(false)
-    /// Called before the space is released, to stop other writers from using it.
+    /// The number of steps that the file holds. The lock also orders the changes of the file.
+    private let heldSteps: Mutex<Int64>
+    /// Called before space is released, to stop other writers from using it.
     private let releasing: @Sendable () -> Void
 
-    /// Determines the size of the reserve without allocating it.
+    /// Determines the size of the reserve, and adopts the file of the previous process. Allocates nothing.
     public init(
         in directory: String, on fileSystem: any FileSystem,
         releasing: @escaping @Sendable () -> Void
@@ -32,12 +52,11 @@ public final class DiskReserve: Sendable {
         path = Self.path(in: directory)
         self.fileSystem = fileSystem
         self.releasing = releasing
-        if let known = try Self.size(in: directory, on: fileSystem) {
-            size = known
-        } else {
-            let free = try fileSystem.freeBytes(at: directory)
-            size = min(max(free / Self.freeSpaceDivisor, Self.sizeMin), Self.sizeMax)
-        }
+        let known = try Self.size(in: directory, on: fileSystem) ?? 0
+        let share = try fileSystem.totalBytes(at: directory) / Self.diskSizeDivisor
+        let step = min(max(share, known, Self.sizeMin), Self.sizeMax) / Self.stepCount
+        size = step * Self.stepCount
+        heldSteps = Mutex(min(known / step, Self.stepCount))
     }
 
     private static func path(in directory: String) -> String { "\(directory)/\(name)" }
@@ -53,43 +72,64 @@ public final class DiskReserve: Sendable {
         return size > 0 ? min(size, sizeMax) : nil
     }
 
-    public var isHeld: Bool { held.load(ordering: .acquiring) }
+    private var stepSize: Int64 { size / Self.stepCount }
 
-    /// Allocates the reserve file unless it is already allocated. Blocks on disk I/O. Throws `noSpace` if the disk is
-    /// full.
+    /// The free space that `allocate` needs.
+    public var missingBytes: Int64 { size - heldSteps.withLock { $0 } * stepSize }
+
+    /// Returns false if a more important purpose has begun to use its own part of the reserve. The free space of the
+    /// disk then belongs to that purpose.
+    public func admits(_ purpose: Purpose) -> Bool {
+        heldSteps.withLock { $0 >= purpose.keptSteps }
+    }
+
+    /// Allocates the complete reserve. Blocks on disk I/O. Throws `noSpace` if the disk is full.
     public func allocate() throws(FileError) {
-        guard !isHeld else { return }
-        let file = try fileSystem.open(path, .create)
-        defer { file.close() }
-        try file.preallocate(upTo: size)
-        // The next startup reads the reserve's size from the file length.
-        try file.truncate(to: size)
-        held.store(true, ordering: .releasing)
+        try heldSteps.withLock { steps throws(FileError) in
+            let file = try fileSystem.open(path, .create)
+            defer { file.close() }
+            try file.preallocate(upTo: size)
+            // The next startup reads the held space from the file length.
+            try file.truncate(to: size)
+            steps = Self.stepCount
+        }
     }
 
-    /// Releases the reserved disk space. Returns false if no space was reserved.
-    public func release() throws(FileError) -> Bool {
-        guard held.exchange(false, ordering: .acquiringAndReleasing) else { return false }
-        releasing()
-        try fileSystem.remove(path)
-        return true
+    /// Releases one step of the reserve. Returns false if `purpose` has used its whole part. Blocks on disk I/O.
+    @discardableResult
+    public func release(for purpose: Purpose) throws(FileError) -> Bool {
+        try heldSteps.withLock { steps throws(FileError) in
+            guard steps > purpose.keptSteps else { return false }
+            releasing()
+            steps -= 1
+            // The last step also frees the file's inode. An operator may have removed the file to make room.
+            guard steps > 0, fileSystem.exists(path) else {
+                try fileSystem.removeTree(path)
+                return true
+            }
+            let file = try fileSystem.open(path, .readWrite)
+            defer { file.close() }
+            try file.truncate(to: min(steps * stepSize, try file.size()))
+            return true
+        }
     }
 
-    /// Runs `write`. If it runs out of space, releases the reserve and retries once.
+    /// Runs a write of the metadata log. While the write runs out of space, releases a step and retries.
     public func withFallback<Result>(_ write: () throws(LogError) -> Result) throws(LogError)
         -> Result
     {
-        do throws(LogError) {
-            return try write()
-        } catch {
-            guard error.isNoSpace, try releaseForRetry() else { throw error }
+        while true {
+            do throws(LogError) {
+                return try write()
+            } catch {
+                guard error.isNoSpace, try releaseForRetry() else { throw error }
+            }
         }
-        return try write()
     }
 
     private func releaseForRetry() throws(LogError) -> Bool {
         do throws(FileError) {
-            return try release()
+            return try release(for: .metadata)
         } catch {
             throw .file(error)
         }

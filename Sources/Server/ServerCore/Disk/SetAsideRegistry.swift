@@ -45,8 +45,11 @@ public final class SetAsideRegistry: Sendable {
     }
 
     /// Returns true if the entry must be removed. No entry expires until the metadata shows that deletions are allowed.
-    public func isExpired(_ entry: SetAsideEntry, now: Timestamp) -> Bool {
-        isDeletionHeld == false && entry.isExpired(after: retention, now: now)
+    ///
+    /// - Parameter isDiskLow: True if the disk is low on space. An entry that is kept only for diagnosis then expires.
+    public func isExpired(_ entry: SetAsideEntry, now: Timestamp, isDiskLow: Bool = false) -> Bool {
+        guard isDeletionHeld == false else { return false }
+        return entry.isExpired(after: retention, now: now) || isDiskLow && entry.impact == .noLoss
     }
 
     /// The number of calls to `requestScan`.

@@ -20,14 +20,15 @@ def mount_skip_reason():
 class SmallDisk:
     """A small ext4 or XFS file system that is loop-mounted on a directory. XFS needs at least 300 MiB."""
 
-    def __init__(self, directory, mebibytes=64, file_system="ext4", image=None):
+    def __init__(self, directory, mebibytes=64, file_system="ext4", image=None, inodes=None):
         self.directory = directory
         self.image = image or directory + ".img"
         self.ballast = os.path.join(directory, "ballast")
         os.makedirs(directory)
         with open(self.image, "wb") as file:
             file.truncate(mebibytes * MIB)
-        subprocess.run([f"mkfs.{file_system}", "-q", *FORMAT_OPTIONS[file_system], self.image], check=True)
+        options = [*FORMAT_OPTIONS[file_system], *(["-N", str(inodes)] if inodes else [])]
+        subprocess.run([f"mkfs.{file_system}", "-q", *options, self.image], check=True)
         subprocess.run(["mount", "-o", "loop", self.image, directory], check=True)
 
     def fill(self, leave=0):

@@ -1,0 +1,55 @@
+package import Ports
+
+/// The free bytes and inodes of a file system, and the one rule that decides when either of them is scarce
+/// (decision 0358).
+package struct FileSystemUsage: Equatable, Sendable {
+    /// The scarcity of bytes or inodes. Each level gives up more of the data that the node retains voluntarily.
+    enum Pressure: Comparable {
+        case ample
+        /// The node removes the files that it can lose without harm: deleted segments and logs that wait for
+        /// `file.delete.delay.ms`, set-aside entries without lost records, and segments that are in tiered storage.
+        case low
+        /// The node also releases the logs of deleted topics, oldest first.
+        case critical
+    }
+
+    /// A resource is critical below a tenth of its total, or below these limits on a large disk. It is low below one
+    /// and a half times that amount.
+    static let criticalBytesMax: Int64 = 4 << 30
+    static let criticalInodesMax: Int64 = 100_000
+    /// The free inodes without which a full directory stays full. They suffice for the files of several logs.
+    static let freeInodesMin: Int64 = 32
+
+    package let freeBytes: Int64
+    package let totalBytes: Int64
+    package let inodes: InodeCounts?
+
+    var pressure: Pressure {
+        func level(free: Int64, total: Int64, criticalMax: Int64) -> Pressure {
+            let critical = min(total / 10, criticalMax)
+            if free < critical { return .critical }
+            return free < critical + critical / 2 ? .low : .ample
+        }
+        let ofInodes = inodes.map {
+            level(free: $0.free, total: $0.total, criticalMax: Self.criticalInodesMax)
+        }
+        return max(
+            level(free: freeBytes, total: totalBytes, criticalMax: Self.criticalBytesMax),
+            ofInodes ?? .ample)
+    }
+
+    /// Returns true if `bytes` bytes are free, and the inodes for a few logs.
+    func hasRoom(for bytes: Int64) -> Bool {
+        freeBytes >= bytes && inodes?.free ?? .max >= Self.freeInodesMin
+    }
+}
+
+extension FileSystemUsage {
+    /// Measures the file system that contains `path`. Blocks on disk I/O.
+    package init(at path: String, on fileSystem: any FileSystem) throws(FileError) {
+        self.init(
+            freeBytes: try fileSystem.freeBytes(at: path),
+            totalBytes: try fileSystem.totalBytes(at: path),
+            inodes: try fileSystem.inodeCounts(at: path))
+    }
+}
