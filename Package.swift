@@ -66,6 +66,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Metadata", uses: "Configuration", "InternalRecords"),
         module("ClientMetrics", uses: "Compression", "Configuration", "Patterns"),
         module("Balancing", uses: "TextFormats"),
+        module("Health", uses: "TextFormats"),
         module("Controller", uses: "Balancing", "ClientMetrics", "Metadata"),
         module("Replication", uses: "Model", for: .dataPath),
         module("ProducerState", uses: "Records", for: .innerLoop),
@@ -97,8 +98,8 @@ let sources: KeyValuePairs<String, [Target]> = [
     ],
     "Sources/Server": [
         module(
-            "ServerCore", uses: "ClientMetrics", "LogStorage", "Metadata", "Replication", "SASL",
-            "Shares", "Telemetry", for: .dataPath),
+            "ServerCore", uses: "ClientMetrics", "Health", "LogStorage", "Metadata", "Replication",
+            "SASL", "Shares", "Telemetry", for: .dataPath),
         module("KRaftServer", uses: "Controller", "Raft", "ServerCore"),
         module("LogManager", uses: "ServerCore"),
         module("RequestPipeline", uses: "ServerCore", for: .dataPath),
@@ -181,7 +182,7 @@ let sources: KeyValuePairs<String, [Target]> = [
             "ConnectHTTP", "ConnectMirror", "ConnectMySQL", "ConnectPostgres", for: .size),
     ],
     "Sources/Console": [
-        module("Diagnostics", uses: "ClientRuntime", "Platform", for: .size),
+        module("Diagnostics", uses: "ClientRuntime", "Health", "Platform", for: .size),
         module(
             "WebConsole", uses: "Balancing", "ClientSetup", "Configuration", "Diagnostics",
             "HTTPServer", "RegistryClient"
@@ -247,6 +248,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("ClientMetricsTests"),
         tests("ControllerTests", uses: "TestSupport"),
         tests("GroupsTests"),
+        tests("HealthTests"),
         tests("MetadataTests"),
         tests("ProducerStateTests", uses: "TestSupport"),
         tests("RaftTests", uses: "TestSupport", resources: [.embedInCode("Scenarios")]),

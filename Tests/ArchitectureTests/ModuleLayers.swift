@@ -43,7 +43,7 @@ enum Layer: String, Sendable {
         case .console:
             ModuleSet(
                 layers: [.core, .formats, .io, .client, .schemas, .console],
-                modules: ["Balancing"])
+                modules: ["Balancing", "Health"])
         case .server: ModuleSet(layers: [.core, .formats, .stateMachines, .io, .server])
         case .adapters:
             ModuleSet(
@@ -52,7 +52,7 @@ enum Layer: String, Sendable {
         case .tools:
             ModuleSet(
                 layers: [.core, .formats, .io, .client, .schemas, .backup, .console, .tools],
-                modules: ["Metadata", "Balancing", "ProducerState", "RemoteLogMetadata"])
+                modules: ["Metadata", "Balancing", "Health", "ProducerState", "RemoteLogMetadata"])
         case .simulation:
             ModuleSet(
                 layers: [.core, .formats, .stateMachines, .io, .client, .adapters, .simulation],

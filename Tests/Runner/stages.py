@@ -21,6 +21,7 @@ SEEDS = (
     "1-6",
     "1-2 --restores",
     "1-2 --wiped",
+    "1-9 --health",
     "2-4 --balancer",
     "3-6 --registry",
     "1-6 --connect",

@@ -1,5 +1,30 @@
 # Prometheus alert rules for Martlet. Each job is one cluster. See docs/operations/monitoring.md.
 groups:
+  # These rules show the findings of `martlet doctor`. The label `check` names the finding.
+  - name: martlet-health
+    rules:
+      - alert: MartletUnavailable
+        expr: max by (job, check) (martlet_health_check) == 3
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Clients of cluster {{ $labels.job }} fail, or records are missing: {{ $labels.check }}."
+          description: "`martlet doctor` shows the evidence and the remedies."
+      - alert: MartletRecordsSetAside
+        expr: max by (job, check) (martlet_health_check{check="set-aside"}) == 2
+        labels: {severity: critical}
+        annotations:
+          summary: "Cluster {{ $labels.job }} has set aside committed records, which may be missing from their partitions."
+          description: "`martlet doctor` names the broker. Restore or discard the entries before they expire."
+      - alert: MartletDegraded
+        expr: max by (job, check) (martlet_health_check{check!="set-aside"}) == 2
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Cluster {{ $labels.job }} lacks redundancy, or a failure is coming: {{ $labels.check }}."
+          description: "`martlet doctor` shows the evidence and the remedies."
+
+  # No running node can observe that a node, or the active controller, is missing from the scrapes.
   - name: martlet-availability
     rules:
       - alert: MartletNodeDown
@@ -19,42 +44,6 @@ groups:
         annotations:
           summary: "Cluster {{ $labels.job }} does not have exactly one active controller."
           description: "Partitions cannot fail over and topics cannot change. Restore a majority of the controllers."
-      - alert: MartletOfflinePartitions
-        expr: |
-          max by (job) (
-            kafka_controller_kafkacontroller_offlinepartitionscount
-            and on (job, instance) kafka_controller_kafkacontroller_activecontrollercount == 1
-          ) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "Cluster {{ $labels.job }} has {{ $value }} partitions without a leader."
-          description: "Clients can neither read nor write them. `martlet doctor` names the brokers to restart."
-      - alert: MartletUnderMinISR
-        expr: sum by (job) (kafka_server_replicamanager_underminisrpartitioncount) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "Cluster {{ $labels.job }} has {{ $value }} partitions below min.insync.replicas."
-          description: "They reject writes with acks=all. `martlet doctor` names the missing replicas."
-      - alert: MartletUnderReplicated
-        expr: sum by (job) (kafka_server_replicamanager_underreplicatedpartitions) > 0
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "Cluster {{ $labels.job }} has {{ $value }} under-replicated partitions."
-          description: "A broker is down or cannot keep up. `martlet doctor` names the missing replicas."
-      - alert: MartletBrokerFenced
-        expr: |
-          max by (job) (
-            kafka_controller_kafkacontroller_fencedbrokercount
-            and on (job, instance) kafka_controller_kafkacontroller_activecontrollercount == 1
-          ) > 0
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "Cluster {{ $labels.job }} has {{ $value }} fenced brokers."
-          description: "Restart each of them, or remove it with `martlet cluster decommission`."
       - alert: MartletBalancerBlocked
         expr: max by (job) (martlet_balancer_blocked) > 0
         for: 15m
@@ -71,57 +60,6 @@ groups:
         annotations:
           summary: "Cluster {{ $labels.job }} elected a leader that was not in sync."
           description: "Acknowledged records may be lost. The controller's log names the partitions."
-      - alert: MartletLogDirectoryUnavailable
-        expr: |
-          kafka_log_logmanager_offlinelogdirectorycount
-          + martlet_full_log_directories + martlet_stalled_log_directories > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "A log directory of {{ $labels.instance }} has failed, is full or is stalled."
-          description: "Its replicas accept no writes. The node's log names the directory and the cause."
-      - alert: MartletSlowReplica
-        expr: martlet_slow_replicas > 0
-        for: 2m
-        labels: {severity: warning}
-        annotations:
-          summary: "Broker {{ $labels.broker }} has a slow {{ $labels.cause }} {{ $labels.directory }}"
-          description: "Its replicas have left the ISRs that do not need them. Check the disk or the network path."
-      - alert: MartletDiskNearlyFull
-        expr: |
-          martlet_log_directory_free_bytes / martlet_log_directory_total_bytes < 0.15
-          or martlet_log_directory_free_inodes / martlet_log_directory_total_inodes < 0.15
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.directory }} on {{ $labels.instance }} has less than 15% of its space or inodes left."
-          description: "Enlarge the disk, shorten the retention, or move replicas with `martlet cluster rebalance`."
-      - alert: MartletCorruptSegments
-        expr: martlet_log_damaged_segments > 0
-        for: 15m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} has corrupt segments that no replica could repair."
-          description: "Consumers cannot read the affected records. The node's log names the segments."
-      - alert: MartletRecordsSetAside
-        expr: martlet_set_aside_entries{impact="committed"} > 0
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} has set aside committed records, which may be missing from their partitions."
-          description: "Run `martlet set-aside list` on the node, and restore or discard the entries before they expire."
-      - alert: MartletRecordsLost
-        expr: martlet_set_aside_entries{impact="lost"} > 0
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} leads partitions whose log files were missing at startup."
-          description: "Run `martlet set-aside list` on the node. Restore the records from a backup, and discard the entries."
-      - alert: MartletUnusableLeaderLogs
-        expr: martlet_unusable_leader_logs > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} should lead partitions for which it has no usable log."
-          description: "These partitions are unavailable. `martlet status` names them and the cause."
       - alert: MartletMetadataErrors
         expr: |
           kafka_controller_kafkacontroller_metadataerrorcount > 0
@@ -133,27 +71,6 @@ groups:
 
   - name: martlet-tiered-storage
     rules:
-      - alert: MartletRemoteUploadsFailing
-        expr: sum by (job, instance) (increase(kafka_server_brokertopicmetrics_remotecopyerrors_total[5m])) > 0
-        for: 10m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} cannot upload segments to tiered storage."
-          description: "The segments stay on its disk, which may fill up. `martlet doctor` names the cause."
-      - alert: MartletRemoteReadsFailing
-        expr: sum by (job, instance) (increase(kafka_server_brokertopicmetrics_remotefetcherrors_total[5m])) > 0
-        for: 10m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} cannot read segments from tiered storage."
-          description: "Consumers of older records are waiting. `martlet doctor` names the cause."
-      - alert: MartletRemoteDeletionsFailing
-        expr: sum by (job, instance) (increase(kafka_server_brokertopicmetrics_remotedeleteerrors_total[5m])) > 0
-        for: 20m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} cannot delete segments from tiered storage."
-          description: "The bucket keeps expired records. `martlet doctor` names the cause."
       - alert: MartletRemoteUploadLag
         expr: sum by (job, instance) (kafka_server_brokertopicmetrics_remotecopylagbytes) > 10e9
         for: 20m

@@ -24,6 +24,10 @@ public protocol TLSContext: AnyObject, Sendable {
     /// certificate.
     var subject: String? { get }
 
+    /// The earliest expiry among the endpoint's certificate and the certificates that have signed it, or nil without a
+    /// certificate.
+    var expiresAt: Timestamp? { get }
+
     /// Warnings about TLS settings that are unsupported and therefore ignored.
     var warnings: [String] { get }
 

@@ -21,6 +21,7 @@ final class OpenSSLContext: TLSContext {
 
     var loaded: TLSConfigSnapshot { current.withLock { $0 } }
     var subject: String? { loaded.subject }
+    var expiresAt: Timestamp? { loaded.expiresAt }
 
     var warnings: [String] {
         let ignored = loaded.unknownCipherSuites
@@ -62,6 +63,8 @@ final class TLSConfigSnapshot: @unchecked Sendable {
     let content: Int
     /// The entries of `ssl.cipher.suites` that are ignored. Written only by `init`.
     private(set) var unknownCipherSuites: [String] = []
+    /// The earliest expiry in the chain of the local certificate. Written only by `init`.
+    private(set) var expiresAt: Timestamp?
 
     init(_ settings: TLSSettings) throws(TLSError) {
         let keys = try KeyStoreSource.read(settings.keyStore)
@@ -78,6 +81,8 @@ final class TLSConfigSnapshot: @unchecked Sendable {
         if let keys { try loadKeyStore(keys) }
         try loadTrustStore(trusted)
         try configureProtocolsAndCiphers()
+        let expiry = unsafe ctls_earliest_expiry(context)
+        if expiry >= 0 { expiresAt = Timestamp(expiry * 1_000) }
         if settings.verifiesOwnCertificate, unsafe ctls_verify_own_certificate(context) == 0 {
             throw TLSError(
                 "ssl.truststore: the trust store does not trust this node's own certificate, so "

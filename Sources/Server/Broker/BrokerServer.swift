@@ -30,6 +30,8 @@ public final class BrokerServer: Sendable {
     let cluster: LoopBound<ControlPlane>
     private let logMaintenance: LoopBound<LogMaintenanceScheduler>
     private let setAsideMonitor: SetAsideMonitor
+    private let diskUsageMonitor: DiskUsageMonitor
+    let brokerStorage: BrokerStorage
     let remoteLogs: RemoteLogService?
     private let socketServer: SocketServer
     let metricsListener: MetricsServer?
@@ -94,6 +96,8 @@ public final class BrokerServer: Sendable {
     ) throws(StartError) {
         (self.node, self.remoteLogs) = (node, remoteLogs)
         let brokerStorage = BrokerStorage(directories: checked.handles)
+        self.brokerStorage = brokerStorage
+        diskUsageMonitor = DiskUsageMonitor(node: node, directories: checked.directories)
         let group = ShardGroup(
             node.world.dataLoops.enumerated().map { index, loop in
                 Shard(index: index, loop: loop, node: node, storage: brokerStorage)
@@ -178,7 +182,8 @@ public final class BrokerServer: Sendable {
                 setAsideMonitor.start()
             }
         }
-        cluster.post { [socketServer] controlPlane in
+        cluster.post { [socketServer, diskUsageMonitor] controlPlane in
+            diskUsageMonitor.start()
             controlPlane.failed = failed
             controlPlane.checkpointsRequested = { logMaintenance.take().requestCheckpoints() }
             controlPlane.serving = {
@@ -348,6 +353,7 @@ public final class BrokerServer: Sendable {
         let (socketServer, metricsListener) = (socketServer, metricsListener)
         let (dedicatedMetricsListener, denials) = (dedicatedMetricsListener, node.denials)
         setAsideMonitor.stop()
+        diskUsageMonitor.stop()
         node.log.info("stopping", ["node": node.configuration.nodeID.rawValue])
         cluster.post { [remoteLogs] controlPlane in
             let epoch = controlPlane.lifecycle?.epoch ?? .none

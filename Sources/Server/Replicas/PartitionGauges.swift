@@ -1,8 +1,10 @@
 internal import Configuration
+internal import Health
 internal import LogManager
 internal import LogStorage
 internal import Metadata
 internal import Model
+internal import Ports
 internal import ProducerState
 internal import Replication
 internal import ServerCore
@@ -70,6 +72,10 @@ package final class PartitionGauges {
         atMinISR.set(counts.atMinISR)
         offline.set(counts.offline)
         reportUnusableLogs(replicaManager)
+        let context = replicaManager.context
+        context.node.health.withRequestFailures {
+            $0.recordUncommitted(counts.uncommitted, ofLoop: context.index, at: context.loop.now)
+        }
         producers.set(counts.producers)
         lag.set(fetcherManager.fetchers.values.map(\.maxLag).max() ?? 0)
         if replicaManager.context.index == 0 {
@@ -147,6 +153,8 @@ package final class PartitionGauges {
         var atMinISR: Int64 = 0
         var offline: Int64 = 0
         var producers: Int64 = 0
+        /// The high watermarks of the leaders that have records above their high watermark.
+        var uncommitted: [(partition: TopicPartition, offset: Offset)] = []
 
         mutating func add(_ partition: Partition) {
             if partition.isOffline { offline += 1 }
@@ -154,6 +162,9 @@ package final class PartitionGauges {
             guard let leader = partition.leader else { return }
             let inSync = leader.inSyncReplicas.count
             leaders += 1
+            if leader.highWatermark < partition.log.logEndOffset {
+                uncommitted.append((partition.name, leader.highWatermark))
+            }
             if inSync < leader.replicas.count,
                 inSync < leader.replicas.count - partition.addingReplicaCount
             {

@@ -193,6 +193,13 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// replication factor changes, although controllers fail in between.
     case balancerMeetsItsGoals
 
+    // Invariants of the health model, checked by `HealthOracle`.
+    /// A finding names the cause if clients cannot write or read for 30 seconds, if acknowledged records are missing, or
+    /// if one more failure would stop the quorum.
+    case outagesAreReported
+    /// A minute after the last fault, only the findings remain that need an operator.
+    case findingsEnd
+
     // Liveness invariants of the whole run.
     /// Within a bounded time after the last fault, the whole cluster serves requests again.
     case clusterRecovers

@@ -53,7 +53,7 @@ extension Controller {
                     + "Apache Kafka. Undeletion requires that all brokers run Martlet.")
         }
         if name != topic.name { try checkRenaming(of: topic, copies.layout) }
-        if let reason = conflict(ofRestoredName: name) { throw reason }
+        if let reason = conflict(ofRestoredName: name, copies.layout) { throw reason }
         guard image.deletedTopic(restoringAs: name) == nil else { throw Self.nameIsReserved(name) }
         let unavailable = copies.layout.partitions.indices.filter { partition in
             !copies.completeReplicas(of: partition).contains { image.broker($0)?.isActive == true }
@@ -77,12 +77,16 @@ extension Controller {
     private func checkRenaming(of topic: DeletedTopic, _ layout: DeletedTopicLayout)
         throws(ControllerError)
     {
-        let setting = layout.configs.first { $0.name == Self.remoteStorageConfig }
-        guard setting?.value.filter({ !$0.isWhitespace }).lowercased() == "true" else { return }
+        guard isTiered(layout) else { return }
         throw ControllerError(
             .policyViolation,
             "Topic '\(topic.name)' was not undeleted, because its remote segments are stored under "
                 + "its name. Undelete a tiered topic under its own name.")
+    }
+
+    private func isTiered(_ layout: DeletedTopicLayout) -> Bool {
+        let setting = layout.configs.first { $0.name == Self.remoteStorageConfig }
+        return setting?.value.filter({ !$0.isWhitespace }).lowercased() == "true"
     }
 
     static func nameIsReserved(_ name: Identifier) -> ControllerError {
@@ -90,7 +94,13 @@ extension Controller {
     }
 
     /// Returns the reason why a restored topic cannot have this name, or nil if it can.
-    private func conflict(ofRestoredName name: Identifier) -> ControllerError? {
+    private func conflict(ofRestoredName name: Identifier, _ layout: DeletedTopicLayout)
+        -> ControllerError?
+    {
+        let advice =
+            isTiered(layout)
+            ? "A tiered topic needs its own name, so delete the existing topic first. That topic is then retained too."
+            : "Undelete the topic under another name."
         if let reason = TopicNameValidator.validationError(in: name) {
             return ControllerError(.invalidTopicException, reason)
         }
@@ -102,14 +112,14 @@ extension Controller {
             return ControllerError(
                 .topicAlreadyExists,
                 "A topic with the requested name already exists. A client may have created it "
-                    + "automatically. Undelete the topic under another name.")
+                    + "automatically. \(advice)")
         }
         var names = TopicNameCollisionIndex()
         guard names.collision(of: name, in: image) != nil else { return nil }
         return ControllerError(
             .invalidTopicException,
             "The requested name collides with an existing topic, because '.' and '_' are the same "
-                + "in metric names. Undelete the topic under another name.")
+                + "in metric names. \(advice)")
     }
 
     /// Returns the message that explains why `partitions` cannot be restored, and what the user can do.
@@ -152,7 +162,7 @@ extension Controller {
             copies.elect(in: $0, among: prepared, allowsDataLoss: restore.allowsDataLoss)
         }
         let unavailable = elections.indices.filter { elections[$0] == nil }
-        if let conflict = conflict(ofRestoredName: restore.name) {
+        if let conflict = conflict(ofRestoredName: restore.name, copies.layout) {
             restore.failure = conflict.message ?? ""
         } else if image.topic(topic.restoredID) != nil {
             restore.failure = "A topic with the ID \(topic.restoredID) already exists."

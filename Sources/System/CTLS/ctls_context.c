@@ -8,6 +8,7 @@
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <string.h>
+#include <time.h>
 
 void ctls_last_error(char *text, size_t size) {
     unsigned long error = ERR_peek_error();
@@ -275,6 +276,35 @@ int ctls_verify_own_certificate(ctls_context *context) {
     }
     X509_STORE_CTX_free(check);
     return is_trusted;
+}
+
+static int64_t expiry_of(const X509 *certificate) {
+    struct tm date;
+    // A date that cannot be parsed fails every handshake, so it counts as expired.
+    if (!ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &date)) return 0;
+    int64_t seconds = timegm(&date);
+    return seconds < 0 ? 0 : seconds;
+}
+
+int64_t ctls_earliest_expiry(ctls_context *context) {
+    X509 *leaf = SSL_CTX_get0_certificate(context);
+    if (!leaf) return -1;
+    int64_t earliest = expiry_of(leaf);
+    STACK_OF(X509) *presented = NULL;
+    SSL_CTX_get0_chain_certs(context, &presented);
+    X509_STORE_CTX *check = X509_STORE_CTX_new();
+    if (check && X509_STORE_CTX_init(check, SSL_CTX_get_cert_store(context), leaf, presented)) {
+        // The verification builds as much of the chain as it can, even if the chain is expired or not trusted.
+        X509_verify_cert(check);
+        STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
+        for (int i = 0; i < sk_X509_num(chain); i++) {
+            int64_t expiry = expiry_of(sk_X509_value(chain, i));
+            if (expiry < earliest) earliest = expiry;
+        }
+    }
+    X509_STORE_CTX_free(check);
+    ERR_clear_error();
+    return earliest;
 }
 
 int ctls_has_same_subject(const ctls_context *one, const ctls_context *other) {

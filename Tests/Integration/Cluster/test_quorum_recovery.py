@@ -14,10 +14,8 @@ import unittest
 
 from confluent_kafka import Producer
 
-from support import runbooks
 from support.checker import read_all
 from support.cluster import BINARY, Cluster, run
-from support.pages import BASE, play
 from support.quorum import Quorum, poll_until
 from support.storage.tiering import TieredCluster, objects_in
 
@@ -653,18 +651,3 @@ class OutdatedMetadata(QuorumTest):
         self.confirm("--allow-data-loss")
         for topic in topics:
             poll_until(f"{topic} loses its objects", lambda topic=topic: not objects_in(bucket, topic), LIMIT)
-
-
-class Runbook(runbooks.RunbookPage):
-    def test_commands_for_controllers_that_lost_their_disks_work(self):
-        self.up(BASE, "--nodes", "3", directory=os.path.join(self.directory, "martlet-data"))
-        section = [
-            block
-            for block in play("docs/operations/disaster-recovery.md")
-            if block.heading == "Controllers lost their disks"
-        ]
-        self.assertGreater(len(section), 3)
-        for block in section:
-            output = self.shell(f"exec 2>&1\n{self.path}{self.ours(block.script)}", timeout=runbooks.LIMIT)
-            for line in block.output:
-                self.assertRegex(output, runbooks.masked(self.ours(line)), block.script)

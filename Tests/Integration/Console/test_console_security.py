@@ -357,7 +357,7 @@ class WithAuthentication(unittest.TestCase):
             self.admin.wait(route, lambda found: "secret" in json.dumps(found))
         ann = self.user("ann")
         ann.wait("topics", lambda found: found["sampledAt"])
-        for route in *routes, "catch-up", "doctor", "transactions":
+        for route in *routes, "catch-up", "doctor", "status", "transactions":
             self.assertNotIn("secret", json.dumps(ann.get(route)), route)
         self.assertEqual(ann.get("topic", name="shared")["groups"], [])
         self.assertIn("Topic shared was created", json.dumps(ann.get("timeline")))

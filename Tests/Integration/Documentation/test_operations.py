@@ -6,8 +6,8 @@ import shutil
 import time
 
 from support.cluster import ROOT
-from support.pages import BASE, on_our_ports, play
-from support.runbooks import LIMIT, RunbookPage, masked
+from support.pages import BASE, on_our_ports
+from support.runbooks import RunbookPage
 
 # A broker exports these metrics only when it uses dead-letter topics or client telemetry. The conformance tests
 # test_dead_letters and test_client_telemetry check them.
@@ -19,17 +19,6 @@ FEATURE_METRICS = {
 
 
 class Operations(RunbookPage):
-    def play(self, page):
-        """Runs the page's commands, and returns their output by heading."""
-        output = {}
-        for block in play(page):
-            script = self.ours(block.script)
-            response = self.shell(f"exec 2>&1\n{self.path}{script}", timeout=LIMIT)
-            for line in block.output:
-                self.assertRegex(response, masked(self.ours(line)), f"{page}, of\n{block.script}")
-            output[block.heading] = output.get(block.heading, "") + response
-        return output
-
     def test_commands_in_the_operations_overview_work(self):
         self.nodes()
         output = self.play("docs/operations/README.md")

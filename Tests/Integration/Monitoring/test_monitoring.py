@@ -20,23 +20,13 @@ HEALTHY = {
     CONTROLLER + "activecontrollercount": "1x60",
     "process_open_fds": "70x60",
     "process_max_fds": "100x60",
-    "martlet_log_directory_free_bytes": "20x60",
-    "martlet_log_directory_total_bytes": "100x60",
     "kafka_network_socketserver_networkprocessoravgidle_percent": "0.3x60",
     "martlet_consumergroup_lag_seconds": "299x60",
     **dict.fromkeys(
         [
-            CONTROLLER + "offlinepartitionscount",
-            CONTROLLER + "fencedbrokercount",
             CONTROLLER + "metadataerrorcount",
-            "kafka_server_replicamanager_underminisrpartitioncount",
-            "kafka_server_replicamanager_underreplicatedpartitions",
             "kafka_controller_controllerstats_uncleanleaderelections_total",
-            "kafka_log_logmanager_offlinelogdirectorycount",
             "kafka_server_brokermetadatametrics_metadata_apply_error_count",
-            "martlet_full_log_directories",
-            "martlet_stalled_log_directories",
-            "martlet_log_damaged_segments",
             "martlet_balancer_blocked",
             "martlet_consumergroup_lag_unknown_partitions",
             "martlet_metrics_dropped_series",
@@ -52,35 +42,17 @@ HEALTHY = {
 # An alert, and the change to the healthy values for which only this alert must fire after 30 minutes.
 FAULTS = [
     ("NodeDown", {"up": "1x5 0x55", STATE: "3x5 stale"}),
-    (
-        "NoActiveController",
-        {CONTROLLER + "activecontrollercount": "0x60", CONTROLLER + "offlinepartitionscount": "1x60"},
-    ),
+    ("Unavailable", {'martlet_health_check{check="leaderless"}': "3x60"}),
+    ("Degraded", {'martlet_health_check{check="under-replicated"}': "2x60"}),
+    (None, {'martlet_health_check{check="under-replicated"}': "0x25 2x35"}),
+    ("RecordsSetAside", {'martlet_health_check{check="set-aside"}': "0x29 2x31"}),
+    (None, {'martlet_health_check{check="set-aside"}': "1x60"}),
+    ("NoActiveController", {CONTROLLER + "activecontrollercount": "0x60"}),
     ("NoActiveController", {CONTROLLER + "activecontrollercount": "1x5 stale"}),
-    ("OfflinePartitions", {CONTROLLER + "offlinepartitionscount": "1x60"}),
-    ("UnderMinISR", {"kafka_server_replicamanager_underminisrpartitioncount": "1x60"}),
-    ("UnderReplicated", {"kafka_server_replicamanager_underreplicatedpartitions": "1x60"}),
-    (None, {"kafka_server_replicamanager_underreplicatedpartitions": "0x25 1x35"}),
-    ("BrokerFenced", {CONTROLLER + "fencedbrokercount": "1x60"}),
     ("BalancerBlocked", {"martlet_balancer_blocked": "1x60"}),
     ("UncleanLeaderElection", {"kafka_controller_controllerstats_uncleanleaderelections_total": "0x25 1x35"}),
-    ("LogDirectoryUnavailable", {"kafka_log_logmanager_offlinelogdirectorycount": "1x60"}),
-    ("LogDirectoryUnavailable", {"martlet_full_log_directories": "1x60"}),
-    ("LogDirectoryUnavailable", {"martlet_stalled_log_directories": "1x60"}),
-    ("SlowReplica", {'martlet_slow_replicas{broker="2",cause="disk",directory="/data"}': "1x60"}),
-    ("DiskNearlyFull", {"martlet_log_directory_free_bytes": "10x60"}),
-    ("DiskNearlyFull", {"martlet_log_directory_free_inodes": "10x60", "martlet_log_directory_total_inodes": "99x60"}),
-    ("CorruptSegments", {"martlet_log_damaged_segments": "1x60"}),
-    ("RecordsSetAside", {'martlet_set_aside_entries{impact="committed"}': "1x60"}),
-    ("RecordsLost", {'martlet_set_aside_entries{impact="lost"}': "1x60"}),
-    ("UnusableLeaderLogs", {"martlet_unusable_leader_logs": "1x60"}),
-    (None, {'martlet_set_aside_entries{impact="possibly-committed"}': "1x60"}),
     ("MetadataErrors", {CONTROLLER + "metadataerrorcount": "1x60"}),
     ("MetadataErrors", {"kafka_server_brokermetadatametrics_metadata_apply_error_count": "1x60"}),
-    ("RemoteUploadsFailing", {"kafka_server_brokertopicmetrics_remotecopyerrors_total": "0+1x60"}),
-    (None, {"kafka_server_brokertopicmetrics_remotecopyerrors_total": "0x25 1x35"}),
-    ("RemoteReadsFailing", {"kafka_server_brokertopicmetrics_remotefetcherrors_total": "0+1x60"}),
-    ("RemoteDeletionsFailing", {"kafka_server_brokertopicmetrics_remotedeleteerrors_total": "0+1x60"}),
     ("RemoteUploadLag", {"kafka_server_brokertopicmetrics_remotecopylagbytes": "11e9x60"}),
     ("EventLoopsBusy", {"kafka_network_socketserver_networkprocessoravgidle_percent": "0.1x60"}),
     ("FileDescriptorsLow", {"process_open_fds": "80x60"}),
@@ -204,7 +176,9 @@ class WithPrometheus(PrometheusTestCase):
         self.cluster.create_topic("unreplicated", 3, replication=1)
         self.cluster.create_topic("strict", 1, min_insync_replicas=3)
         self.cluster.nodes[3].kill()
-        self.expect_alerts("NodeDown", "BrokerFenced", "UnderReplicated", "UnderMinISR", "OfflinePartitions")
+        self.expect_alerts("NodeDown", "Degraded", "Unavailable")
+        checks = "fenced-broker", "quorum-majority", "under-replicated", "below-min-isr", "leaderless"
+        self.expect_data([f'ALERTS{{check="{check}"}}' for check in checks])
         self.cluster.nodes[3].start()
         self.expect_alerts()
         self.cluster.nodes[1].kill()

@@ -41,8 +41,8 @@ class Tools(RecordLossCase):
         for kind, name in ("topic", "orders"), ("partition", "orders-0"):
             self.assertIn("lacks records", self.wait_for_explanation(kind, name, "unavailable", 3)["summary"])
         self.wait_for_explanation("topic", "intact", "healthy", 0)
-        report = ConsoleClient(self.cluster.http_port(1)).wait("set-aside", lambda body: body["partitions"])
-        self.assertEqual(report["partitions"], [{"topic": "orders", "partition": 0, "check": "missing-records"}])
+        report = ConsoleClient(self.cluster.http_port(1)).wait("status", lambda body: body["recordLosses"])
+        self.assertEqual(report["recordLosses"], [{"topic": "orders", "partition": 0, "check": "missing-records"}])
 
         consume = ("console-consumer", "--topic", "orders", "--from-beginning", "--timeout-ms", "4000")
         done = self.admin(*consume, check=False)
@@ -71,12 +71,12 @@ class Tools(RecordLossCase):
             path, position = batches(node, topic)[4]
             flip(path, position + SIZE // 2)
         wait("the report", lambda: "orders-0 offsets 4 to 4, payments-0 offsets 4 to 4" in self.status())
-        self.assertIn(": degraded", self.status())
+        self.assertIn(": unavailable", self.status())
         self.assertIn("[corrupt-records]", self.admin("doctor", check=False).stdout)
         self.assertIn("corrupt records", self.wait_for_explanation("topic", "orders", "unavailable", 3)["summary"])
         self.wait_for_explanation("topic", "intact", "healthy", 0)
-        report = ConsoleClient(self.cluster.http_port(1)).wait("set-aside", lambda body: body["partitions"])
-        self.assertIn({"topic": "orders", "partition": 0, "check": "corrupt-records"}, report["partitions"])
+        report = ConsoleClient(self.cluster.http_port(1)).wait("status", lambda body: body["recordLosses"])
+        self.assertIn({"topic": "orders", "partition": 0, "check": "corrupt-records"}, report["recordLosses"])
 
         offsets = os.path.join(os.path.dirname(node.config), "offsets.json")
         with open(offsets, "w") as file:

@@ -9,10 +9,8 @@ import unittest
 
 from confluent_kafka import Producer
 
-from support import runbooks
 from support.clients.plain_records import consume, produce
 from support.cluster import Cluster, Node, run
-from support.pages import play
 from support.quorum import poll_until
 
 CONTROLLER = 9
@@ -415,23 +413,3 @@ class DuplicateCombinedNodes(unittest.TestCase):
             leader.kill()
             poll_until("a report through the new controller", lambda: log_of(original).count("duplicateBrokerID") > 1)
             self.assertNotIn("quorumRoleChanged", log_of(clone).partition("duplicateBrokerID")[2])
-
-
-class Runbook(runbooks.RunbookPage):
-    """Runs the commands of two sections of the disaster recovery runbook, and checks the output that they show."""
-
-    def play_section(self, heading):
-        self.nodes()
-        blocks = [block for block in play("docs/operations/disaster-recovery.md") if block.heading == heading]
-        self.assertTrue(blocks)
-        for block in blocks:
-            output = self.shell(f"exec 2>&1\n{self.path}{self.ours(block.script)}", timeout=runbooks.LIMIT)
-            for line in block.output:
-                self.assertRegex(output, runbooks.masked(self.ours(line)), block.script)
-        return output
-
-    def test_commands_for_a_broker_that_returns_from_a_snapshot_keep_all_records(self):
-        self.assertIn("ledger:0:100\n", self.play_section("A broker returns from a volume snapshot"))
-
-    def test_commands_for_two_brokers_with_the_same_id_work(self):
-        self.play_section("Two brokers have the same ID")

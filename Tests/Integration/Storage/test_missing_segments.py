@@ -202,7 +202,7 @@ class OneReplica(MissingSegmentsCase):
         restart(node)
         wait("doctor", lambda: "[missing-records]" in self.admin("doctor", check=False).stdout)
         console = ConsoleClient(self.cluster.http_port(1))
-        console.wait("set-aside", lambda body: "orders-0 offsets 11 to 21" in str(body["findings"]))
+        console.wait("status", lambda body: "orders-0 offsets 11 to 21" in str(body["problems"]))
         self.accept_loss(node)
         self.wait_until_healthy()
         self.assertEqual(damaged_segments(node), "0")

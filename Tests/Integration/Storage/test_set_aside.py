@@ -10,11 +10,9 @@ import urllib.request
 
 from confluent_kafka import Producer
 
-from support import runbooks
 from support.checker import read_all
 from support.cluster import PORT_BASE, Cluster, run
 from support.console.browser import BrowserTestCase
-from support.pages import play
 from support.storage.corruption import flip
 from support.storage.set_aside import (
     NO_CHECKPOINTS,
@@ -396,20 +394,7 @@ class Console(BrowserTestCase):
         restart(cluster.nodes[1])
         wait("the metric", lambda: committed_entries(cluster.nodes[1]) == 1)
         self.open(cluster)
-        self.browser.shows("Committed records were set aside", ".page-title")
+        self.browser.shows("Degraded", ".page-title")
         self.browser.shows("orders-0 offsets 0 to 4 (stray-log)", ".notice")
         self.browser.go("doctor")
         self.browser.shows("Broker 1 has set aside committed records")
-
-
-class Runbook(runbooks.RunbookPage):
-    def test_the_commands_for_set_aside_records_in_the_runbook_work(self):
-        self.nodes()
-        blocks = [
-            block for block in play("docs/operations/disaster-recovery.md") if block.heading == "Records were set aside"
-        ]
-        for block in blocks:
-            output = self.shell(f"exec 2>&1\n{self.path}{self.ours(block.script)}", timeout=runbooks.LIMIT)
-            for line in block.output:
-                self.assertRegex(output, runbooks.masked(line))
-        self.assertIn("1 2 3 4 5 6", output)

@@ -11,10 +11,8 @@ import unittest
 from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
-from support import runbooks
 from support.cluster import BINARY, Cluster, run
 from support.console.console_data import SINGLE_NODE, client_settings, commit, committed, produce
-from support.pages import BASE, Page, on_our_ports, play
 from support.storage.small_disk import MIB, SKIP_REASON, SmallDisk
 
 LIMIT = 90
@@ -458,18 +456,3 @@ class LowDisk(UndeleteTestCase):
         self.assertEqual(self.segments(1, "older"), [])
         self.undelete("newer")
         self.assert_values("newer", values)
-
-
-class Runbook(Page):
-    def test_the_commands_for_a_topic_that_was_deleted_by_mistake_work(self):
-        self.up(BASE, "--nodes", "3")
-        blocks = [
-            block
-            for block in play("docs/operations/disaster-recovery.md")
-            if block.heading == "A topic was deleted by mistake"
-        ]
-        self.assertTrue(blocks)
-        for block in blocks:
-            output = self.shell(f"exec 2>&1\n{self.path}{on_our_ports(block.script)}", timeout=2 * LIMIT)
-            for line in block.output:
-                self.assertRegex(output, runbooks.masked(line), block.script)

@@ -147,6 +147,10 @@ class OneBroker(TieredTestCase):
         self.cluster.tool("topics", "--delete", "--topic", "renamed")
         rejected = self.cluster.tool("topics", "--undelete", "--topic", "renamed", "--as", "other", check=False)
         self.assertIn("under its own name", rejected.stdout + rejected.stderr)
+        self.cluster.create_topic("renamed")
+        rejected = self.cluster.tool("topics", "--undelete", "--topic", "renamed", check=False)
+        self.assertIn("delete the existing topic first", rejected.stdout + rejected.stderr)
+        self.assertNotIn("--as", rejected.stdout + rejected.stderr)
 
 
 class LostLocalData(TieredTestCase):

@@ -11,7 +11,7 @@ import time
 from unittest import mock
 
 from support.clients.raw_client import RawClient
-from support.cluster import ROOT, run
+from support.cluster import run
 from support.connect.databases import eventually
 from support.console.console_client import ConsoleClient
 from support.console.console_data import produce
@@ -259,10 +259,9 @@ class Status(OneBrokerTestCase):
         self.assertEqual((added["type"], added["data"]["endOffset"]), ("RemoteLogSegmentMetadataRecord", 25))
         self.assertEqual(finished["data"]["remoteLogSegmentState"], 1)
 
-    def test_every_metric_of_the_alerts_for_tiered_storage_rises_while_the_store_fails(self):
-        with open(os.path.join(ROOT, "docker", "monitoring", "alerts.yaml")) as file:
-            names = set(re.findall(r"kafka_\w+_remote\w+", file.read()))
-        self.assertEqual(len(names), 4)
+    def test_the_error_metrics_and_the_health_checks_rise_while_the_store_fails(self):
+        suffixes = "copyerrors_total", "fetcherrors_total", "deleteerrors_total", "copylagbytes"
+        names = [f"kafka_server_brokertopicmetrics_remote{suffix}" for suffix in suffixes]
         self.cluster.create_tiered_topic("failing")
         os.rename(self.bucket, self.bucket + "-unmounted")
         self.addCleanup(os.rename, self.bucket + "-unmounted", self.bucket)
@@ -272,3 +271,4 @@ class Status(OneBrokerTestCase):
         for name in names:
             eventually(lambda name=name: sum(select(parse(self.node.metrics()), name, topic="failing")) > 0, name)
         self.assert_doctor_reports("remote-delete", "directory does not exist")
+        self.assertEqual(select(parse(self.node.metrics()), "martlet_health_check", check="remote-delete"), [2])

@@ -3,15 +3,15 @@
 import itertools
 import os
 import re
-import subprocess
 import unittest
 
 import pytest
 from confluent_kafka import Producer
 
-from support.cluster import BINARY, Cluster
+from support.cluster import Cluster
 from support.connect.databases import eventually
 from support.explain_scenarios import SMALL, AnyBroker, Explaining, Member
+from support.remedies import paste
 from support.security.logins import PASSWORDS, LoginCluster
 
 
@@ -54,6 +54,15 @@ class OneBroker(AnyBroker, unittest.TestCase):
         self.repeat(lambda: self.commit("manual", "manual", next(offsets)))
         self.assertNotIn("no-members", self.explain("group", "manual", "lagging", "group-lag"))
 
+    def test_a_group_that_is_beyond_the_end_of_the_log_skips_no_record_after_its_remedy(self):
+        self.cluster.create_topic("shortened")
+        self.produce("shortened", 5)
+        self.commit("ahead", "shortened", 50)
+        [remedy] = self.explain("group", "ahead", "degraded", "offset-beyond-end")["offset-beyond-end"]["remedies"]
+        paste(self.cluster, remedy["command"])
+        found = self.explain("group", "ahead", "unverified", "self-assigned")
+        self.assertIn("5 unread records", found["self-assigned"]["evidence"])
+
     def test_old_offsets_in_a_topic_that_no_member_reads_are_only_a_note(self):
         for topic in "former", "current":
             self.cluster.create_topic(topic)
@@ -95,18 +104,11 @@ class HostileNames(Explaining, unittest.TestCase):
         self.addCleanup(self.cluster.stop)
         self.cluster.start(timeout=120)
 
-    def paste(self, remedy):
-        """Runs the last command of a remedy in a shell, and returns its output."""
-        function = f'martlet() {{ tool=$1; shift; "{BINARY}" $tool --bootstrap-server {self.cluster.bootstrap} "$@"; }}'
-        done = subprocess.run(
-            ["sh", "-c", f"{function}; {remedy[remedy.rindex('martlet ') :]}"],
-            text=True,
-            capture_output=True,
-            timeout=180,
-            cwd=self.cluster.directory,
-        )
+    def paste(self, finding):
+        """Runs the command of a finding's last remedy, and returns its output."""
+        output = paste(self.cluster, finding["remedies"][-1]["command"])
         self.assertNotIn("injected", os.listdir(self.cluster.directory))
-        return done.stdout + done.stderr
+        return output
 
     def test_a_remedy_passes_a_name_to_its_command_unchanged(self):
         for number, name in enumerate(self.NAMES):
@@ -117,9 +119,9 @@ class HostileNames(Explaining, unittest.TestCase):
                 self.commit(name, topic, 1)
                 producer = self.open_transaction(topic, name)
                 found = self.explain("topic", topic, "lagging", "open-transaction", "lagging-groups")
-                self.assertEqual(self.paste(found["open-transaction"]["remedy"]), "")
+                self.assertEqual(self.paste(found["open-transaction"]), "")
                 self.explain("partition", f"{topic}-0", "healthy")
-                self.assertIn(f"Group {name} is lagging.", self.paste(found["lagging-groups"]["remedy"]))
+                self.assertIn(f"Group {name} shows no problem", self.paste(found["lagging-groups"]))
                 del producer
 
     def test_a_group_id_cannot_send_control_characters_to_the_terminal(self):
@@ -164,7 +166,10 @@ class FailedBrokers(Explaining, unittest.TestCase):
         self.assertIn("if it is permanently lost", found["below-min-isr"]["remedy"])
         self.assertIn(f"ISR [{alive}], min.insync.replicas 2", found["observations"][0])
         found = self.explain("group", "billing", "unavailable", "leaderless", "coordinator-unavailable")
-        self.assertIn(f"start broker {dead}", found["leaderless"]["remedy"])
+        self.assertIn(f"start broker {dead}", found["leaderless"]["remedies"][0]["action"])
+        self.cluster.nodes[dead].start()
+        for kind, name in ("topic", "alone"), ("topic", "strict"), ("group", "billing"):
+            self.explain(kind, name, "healthy")
 
     def test_an_offsets_topic_below_its_min_isr_is_reported_as_blocking_consumer_groups(self):
         self.start(offsets_topic_replication_factor=3, min_insync_replicas=3)

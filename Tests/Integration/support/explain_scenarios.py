@@ -6,6 +6,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from support.cluster import run
+from support.cluster_state import read_partition
 from support.connect.databases import eventually
 from support.json_output import document
 
@@ -152,7 +153,7 @@ class AnyBroker(Explaining):
         slow.is_blocked = False
         self.explain("group", "billing", "healthy")
 
-    def test_the_open_transaction_that_blocks_readers_is_named_and_its_remedy_works(self):
+    def test_the_open_transaction_that_blocks_readers_is_named_and_both_remedies_work(self):
         self.cluster.create_topic("payments")
         self.produce("payments", 5)
         self.commit("ledger", "payments", 5)
@@ -163,10 +164,16 @@ class AnyBroker(Explaining):
             finding = self.explain(kind, name, "lagging", "open-transaction")["open-transaction"]
             self.assertEqual(finding["what"], "The open transaction 'checkout-7' blocks read_committed consumers.")
             self.assertIn("payments-0 is readable up to offset 5, with 13 records after it", finding["evidence"])
-        self.assertNotIn("open-transaction", self.explain("group", "impatient", "lagging", "no-members"))
-        self.tool(*finding["remedy"].split("martlet ")[1].split())
+        self.assertNotIn("open-transaction", self.explain("group", "impatient", "unverified", "self-assigned"))
+        keeping, discarding = finding["remedies"]
+        self.assertEqual((keeping["discardsData"], discarding["discardsData"]), (False, True))
+        self.tool(*discarding["command"].split()[1:])
         self.explain("partition", "payments:0", "healthy")
-        del producer
+        producer = self.open_transaction("payments", "checkout-8")
+        self.explain("topic", "payments", "lagging", "open-transaction")
+        producer.commit_transaction(120)
+        self.explain("topic", "payments", "healthy")
+        self.assertEqual(len(read_partition(self.client, "payments", 0, "read_committed")), 5 + 10 + 3)
 
     def test_explain_reports_an_empty_group_whose_unread_records_were_deleted(self):
         self.cluster.create_topic("events")
@@ -175,12 +182,13 @@ class AnyBroker(Explaining):
         admin = AdminClient(self.client)
         for future in admin.delete_records([TopicPartition("events", 0, 10)]).values():
             future.result(60)
-        found = self.explain("group", "archiver", "lagging", "no-members", "offset-out-of-range")
+        found = self.explain("group", "archiver", "lagging", "self-assigned", "offset-out-of-range")
         self.assertEqual(
             found["offset-out-of-range"]["evidence"], "events-0 starts at offset 10, but the group is at 2"
         )
         text = self.tool("explain", "group", "archiver", "--observe", "1", check=False).stdout
-        self.assertIn("\nwarning: The group has no members. [no-members]\n    evidence: 18 unread records", text)
+        self.assertIn("whether they are running. [self-assigned]\n    evidence: 18 unread records", text)
+        self.assertNotIn("delete the group", text)
         self.assertIn("\nObserved:\n    classic group: Empty, 0 members, coordinator 1\n    events-0: leader 1", text)
 
     def test_the_member_of_a_consumer_protocol_group_that_does_not_release_its_partitions_is_named(self):

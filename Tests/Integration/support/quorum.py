@@ -49,6 +49,7 @@ class Quorum(Cluster):
                     "process.roles": "broker",
                     "listeners": f"PLAINTEXT://127.0.0.1:{self.port(number)}",
                     "default.replication.factor": brokers,
+                    "offsets.topic.replication.factor": min(brokers, 3),
                     "min.insync.replicas": 1,
                     **self.common(number),
                 },

@@ -4,7 +4,7 @@ import os
 import re
 import signal
 
-from support.pages import BASE, Page, on_our_ports
+from support.pages import BASE, Page, on_our_ports, play
 
 # The timeout in seconds for one block. Some blocks wait for the ISR to recover or for replicas to be copied.
 LIMIT = 180
@@ -46,6 +46,21 @@ class RunbookPage(Page):
         text = text.replace("martlet-data", os.path.join(self.directory, "martlet-data"))
         text = text.replace("cluster-configs/", os.path.join(self.directory, "cluster-configs") + "/")
         return on_our_ports(text)
+
+    def play(self, page, heading=None, prelude=""):
+        """Runs the commands of a page, or of one section, after `prelude`. Returns their output by heading."""
+        output = {}
+        for block in play(page):
+            if heading not in (None, block.heading):
+                continue
+            # The commands that show a symptom exit with the code of the verdict.
+            script = block.script + " || true" * (block.heading == "Recognize")
+            response = self.shell(f"exec 2>&1\n{self.path}{self.ours(prelude + script)}", timeout=LIMIT)
+            for line in block.output:
+                self.assertRegex(response, masked(self.ours(line)), f"{page}, of\n{block.script}")
+            output[block.heading] = output.get(block.heading, "") + response
+        self.assertTrue(output, f"{page} has no commands under {heading}")
+        return output
 
     def nodes(self, number=3):
         self.up(BASE, "--nodes", str(number), directory=os.path.join(self.directory, "martlet-data"))

@@ -29,7 +29,7 @@ struct CorruptionReportTests {
 
     private func summaryAfterRefresh() -> String? {
         replica.loop.run(.seconds(2))
-        return partition.context.node.setAside.summaryField.data.utf8
+        return partition.context.node.setAside.summary
     }
 
     @Test(arguments: Resolution.allCases)

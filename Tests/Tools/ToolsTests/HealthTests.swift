@@ -77,8 +77,9 @@ struct ProbeRoundTests {
         let round = Self.round(
             failures: [2: Self.connectionError, 3: Self.connectionError],
             quorum: .failure(Self.timeout))
-        let found = ClusterChecks.findings(
-            try #require(round.snapshot(failingFor: [:], now: 100_000)))
+        let found = HealthReport(
+            try #require(round.snapshot(failingFor: [:], now: 100_000)).observations
+        ).problems.filter { !$0.reportsMissingObservation }
         #expect(found.map(\.check) == ["quorum-majority", "broker-down", "broker-down"])
         #expect(!found.contains { $0.remedy.contains("advertised.listeners") })
     }
@@ -106,7 +107,9 @@ struct ProbeRoundTests {
             $0.cluster = Self.cluster(fenced: [2])
             $0.quorum = .failure(Self.timeout)
         }
-        let evidence = ClusterChecks.checkListeners(snapshot).map(\.evidence)
+        let evidence = HealthReport(snapshot.observations).findings.filter {
+            $0.isOf(.fencedBroker)
+        }.map(\.evidence)
         #expect(evidence == ["the broker was fenced before the quorum lost its leader (h:9092)"])
     }
 
@@ -153,7 +156,7 @@ struct ProbeRoundTests {
             $0.topics = [DoctorTests.topic(isr: [1, 2], minInSync: 3)]
         }
         let report = DoctorReport(
-            findings: ClusterChecks.checkUnderReplicatedPartitions(snapshot), examined: [])
+            findings: HealthReport(snapshot.observations).findings, examined: [])
         #expect(report.lines[0].hasSuffix("[under-replicated]"))
         #expect(report.lines[3].hasSuffix("[below-min-isr]"))
     }
@@ -232,21 +235,21 @@ struct StatusReportTests {
     {
         let hold = try #require(SetAsideSummary(line: "unconfirmed\t0\t0\t"))
         let stray = try #require(SetAsideSummary(line: "committed\t2\t9\tt-0 (stray-log)"))
-        let pending = report { $0.setAsideRecords = [.init(broker: 1, result: .success([hold]))] }
-        #expect(pending.health == .degraded)
-        #expect(pending.problems.map(\.check) == ["recovery-unconfirmed"])
+        let pending = report { $0.nodes[1] = DoctorTests.observations(of: 1, setAside: [hold]) }
+        #expect(pending.health.verdict == .degraded)
+        #expect(pending.health.problems.map(\.check) == ["recovery-unconfirmed"])
         let unserved = report {
-            $0.setAsideRecords = [.init(broker: 2, result: .success([stray, hold]))]
+            $0.nodes[2] = DoctorTests.observations(of: 2, setAside: [stray, hold])
         }
-        let evidence = try #require(unserved.problems.first?.evidence)
+        let evidence = try #require(unserved.health.problems.first?.evidence)
         #expect(evidence.hasSuffix("broker 2 has t-0 (stray-log) and 1 more"))
     }
 
-    @Test func `martlet status is unverified if a broker does not return its set-aside records`() {
+    @Test func `martlet status is unverified if a broker does not return its observations`() {
         let unknown = report {
-            $0.setAsideRecords = [.init(broker: 1, result: .failure(ProbeRoundTests.timeout))]
+            $0.nodes[1] = .failed(reason: "timeout")
         }
-        #expect(unknown.health == .unverified)
+        #expect(unknown.health.verdict == .unverified)
     }
 
     @Test func `martlet status counts a dead leader's partition as unavailable after quorum loss`()
@@ -269,12 +272,15 @@ struct StatusReportTests {
 
     @Test
     func `the martlet status exit code distinguishes healthy, degraded and unavailable clusters`() {
-        #expect(report().health.exitCode == 0)
-        #expect(report { $0.topics = [DoctorTests.topic(isr: [1, 2])] }.health.exitCode == 2)
-        #expect(report { $0.topics = [DoctorTests.topic(isr: [1])] }.health.exitCode == 3)
+        #expect(report().health.verdict.exitCode == 0)
         #expect(
-            report { $0.topics = [DoctorTests.topic(leader: .none, isr: [])] }.health.exitCode == 3)
-        #expect(report { $0.quorum = .failure(ProbeRoundTests.timeout) }.health.exitCode == 3)
+            report { $0.topics = [DoctorTests.topic(isr: [1, 2])] }.health.verdict.exitCode == 2)
+        #expect(report { $0.topics = [DoctorTests.topic(isr: [1])] }.health.verdict.exitCode == 3)
+        #expect(
+            report { $0.topics = [DoctorTests.topic(leader: .none, isr: [])] }.health.verdict
+                .exitCode == 3)
+        #expect(
+            report { $0.quorum = .failure(ProbeRoundTests.timeout) }.health.verdict.exitCode == 3)
     }
 
     @Test
@@ -291,6 +297,12 @@ struct StatusReportTests {
             StatusReport(snapshot: snapshot, groups: lags).lines.joined(separator: "\n") == """
                 Cluster c: degraded
                 Quorum: leader 1, epoch 3, 3 of 3 voters active
+                Further failures tolerated: 1 for the quorum, 0 for writes to every partition, 1 for committed records
+
+                warning: 1 partition is under-replicated because broker 3 is running but lags behind the partition \
+                leaders. [under-replicated]
+                    evidence: t-0
+                    remedy:   \(Remedy.waitForFollower(3))
 
                 NODE  ADDRESS  STATE  QUORUM    LEADERS  REPLICAS
                 1     h:9091   up     leader    1        1

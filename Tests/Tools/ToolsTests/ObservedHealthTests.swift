@@ -18,7 +18,8 @@ struct ObservedHealthTests {
             cluster.healthReport = BrokerHealthReport(in: [report(id).field])
             round.clusters[ProbeRoundTests.address(id)] = .success(cluster)
         }
-        let snapshot = try #require(round.snapshot(failingFor: [:], now: 100_000))
+        var snapshot = try #require(round.snapshot(failingFor: [:], now: 100_000))
+        snapshot.nodes = DoctorTests.snapshot().nodes
         return StatusReport(snapshot: snapshot, groups: GroupLags())
     }
 
@@ -33,7 +34,7 @@ struct ObservedHealthTests {
 
     @Test func `martlet status states the source and the age of its metadata`() throws {
         let healthy = try status { report($0) }
-        #expect(healthy.health == .healthy)
+        #expect(healthy.health.verdict == .healthy)
         #expect(healthy.lines[2] == "Metadata: from broker 1, 0.2 s old")
     }
 
@@ -41,15 +42,15 @@ struct ObservedHealthTests {
         throws
     {
         let diverged = try status { report($0, digest: $0 == 3 ? 2 : 1) }
-        #expect(diverged.problems.map(\.check) == ["metadata-divergence"])
+        #expect(diverged.health.problems.map(\.check) == ["metadata-divergence"])
         let ahead = try status { $0 == 3 ? report($0, offset: 6, digest: 2) : report($0) }
-        #expect(ahead.health == .healthy)
+        #expect(ahead.health.verdict == .healthy)
     }
 
     @Test func `a broker that reports a problem of its own is not shown as up`() throws {
         let stalled = try status { report($0, problem: $0 == 2 ? "the disk is stalled" : nil) }
         #expect(stalled.nodes.map(\.state) == ["up", "not-ready", "up"])
-        #expect(stalled.problems.map(\.evidence) == ["the disk is stalled"])
+        #expect(stalled.health.problems.map(\.evidence) == ["the disk is stalled"])
     }
 
     @Test func `a voter that fetches without catching up does not count as active`() {
@@ -66,7 +67,7 @@ struct ObservedHealthTests {
                     endpoints: [:]))
         }
         let report = StatusReport(snapshot: snapshot, groups: GroupLags())
-        #expect(report.health == .degraded)
+        #expect(report.health.verdict == .degraded)
         #expect(report.lines[1] == "Quorum: leader 1, epoch 3, 2 of 3 voters active")
     }
 
@@ -74,6 +75,6 @@ struct ObservedHealthTests {
         let snapshot = DoctorTests.snapshot {
             $0.quorum = .failure(.rejected(.clusterAuthorizationFailed, message: nil))
         }
-        #expect(StatusReport(snapshot: snapshot, groups: GroupLags()).health == .unverified)
+        #expect(StatusReport(snapshot: snapshot, groups: GroupLags()).health.verdict == .unverified)
     }
 }

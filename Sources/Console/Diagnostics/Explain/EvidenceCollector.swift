@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import Health
 internal import Model
 private import Synchronization
 
@@ -13,9 +14,12 @@ final class EvidenceCollector: Sendable {
 
     private let admin: Admin
     private let probe: ClusterProbe
+    private let inspector: ClusterInspector
     private let notes = Mutex<[(topic: String, sentence: String)]>([])
 
-    init(admin: Admin, probe: ClusterProbe) { (self.admin, self.probe) = (admin, probe) }
+    init(admin: Admin, probe: ClusterProbe, inspector: ClusterInspector) {
+        (self.admin, self.probe, self.inspector) = (admin, probe, inspector)
+    }
 
     /// The descriptions of the missing evidence, with one sentence for each kind of evidence.
     var gaps: [String] { notes.withLock { $0.map(\.sentence) } }
@@ -102,26 +106,20 @@ final class EvidenceCollector: Sendable {
 
     // MARK: Brokers and topics
 
-    /// Returns a cluster snapshot that contains only `topics` and the brokers that host their replicas.
+    /// Returns a cluster snapshot that contains only `topics`, and the details of the brokers that host their replicas.
     private func snapshot(of topics: [TopicDescription]) async throws(ClientError)
         -> (ClusterSnapshot, throttled: Set<Identifier>)
     {
-        let cluster = try await admin.describeClusterWithFencedBrokers()
-        var snapshot = ClusterSnapshot(cluster: cluster, now: await admin.wallTime())
-        let partitions = topics.flatMap(\.partitions)
-        let hosts = Set(partitions.flatMap(\.replicas))
-        snapshot.examinedBrokers = hosts
-        async let probed = probe.run()
-        snapshot.reachability = await fetchEachOrRecordMissing(
-            "A broker's state", snapshot.unfencedBrokers.map(\.id).filter(hosts.contains)
-        ) {
-            [admin] broker in
-            do throws(ClientError) { _ = try await admin.apiVersions(of: broker) } catch {
-                if case .unresponsive = error { return .unresponsive(reason: error.probeReason) }
-                return .down(reason: error.probeReason)
-            }
-            return .reachable
+        let outcome = await probe.run()
+        await probe.close()
+        var snapshot: ClusterSnapshot
+        switch outcome {
+        case .snapshot(let probed): snapshot = probed
+        case .rejected(let error): throw error
+        case .unreachable(let failures): throw failures.first?.error ?? .closed
         }
+        await inspector.addBrokers(
+            Set(topics.flatMap(\.partitions).flatMap(\.replicas)), to: &snapshot)
         let configs = await fetchEachOrRecordMissing("The topic's settings", topics.map(\.name)) {
             [admin] name in
             let entries = try await admin.describeConfigs([ConfigResource(.topic, name)]).flatMap(
@@ -135,74 +133,11 @@ final class EvidenceCollector: Sendable {
                 allowsUncleanElection: configs[topic.name]?["unclean.leader.election.enable"]
                     == "true")
         }
-        addProbeResults(await probed, to: &snapshot)
-        await probe.close()
-        await addStorageState(to: &snapshot)
-        let tiered = configs.filter { $1["remote.storage.enable"] == "true" }.keys.sorted()
-        let mayHaveRemoteRecords = await fetchOrRecordMissing("The status of tiered storage") {
-            try await admin.hasRemoteLogMetadataTopic()
-        }
-        await addTieredPartitions(
-            of: mayHaveRemoteRecords == true ? topics.map(\.name) : tiered, to: &snapshot)
-        let isDegraded = partitions.contains {
-            $0.leader == .none || $0.inSyncReplicas.count < $0.replicas.count
-        }
-        if isDegraded, !snapshot.isQuorumLost {
-            let moves = await fetchOrRecordMissing("Reassignments") {
-                try await admin.listReassignments(within: Self.controllerTimeout)
-            }
-            for move in moves ?? [] { snapshot.addingReplicas[move.partition] = Set(move.adding) }
-        }
+        await inspector.addReassignments(to: &snapshot)
         let throttled = configs.filter {
             $1["follower.replication.throttled.replicas"]?.isEmpty == false
         }
         return (snapshot, Set(throttled.keys))
-    }
-
-    /// Adds the state of the quorum and the brokers' own health reports.
-    private func addProbeResults(
-        _ outcome: ClusterProbe.Outcome, to snapshot: inout ClusterSnapshot
-    ) {
-        guard case .snapshot(let probed) = outcome else {
-            return recordMissingEvidence(
-                "The quorum and the brokers' health reports could not be read.")
-        }
-        let hosts = snapshot.examinedNodes.map(\.id)
-        (snapshot.quorum, snapshot.views) = (probed.quorum, probed.views)
-        snapshot.isolatedBrokers = probed.isolatedBrokers.filter(hosts.contains)
-        for (broker, state) in probed.reachability where snapshot.reachability[broker] != nil {
-            switch state {
-            case .otherCluster, .otherNode: snapshot.reachability[broker] = state
-            case .reachable, .advertisedAddressUnreachable, .down, .unresponsive, .notProbed: break
-            }
-        }
-    }
-
-    /// Adds the log directories, and the missing, lost and set-aside records, of the reachable brokers.
-    private func addStorageState(to snapshot: inout ClusterSnapshot) async {
-        let reachable = snapshot.reachability.filter { $1 == .reachable }.keys
-        snapshot.directories = await fetchEachOrRecordMissing("Log directories", Array(reachable)) {
-            [admin] in
-            try await admin.describeDiskSpace(of: $0)
-        }.sorted { $0.key < $1.key }.map { .init(broker: $0.key, result: .success($0.value)) }
-        snapshot.setAsideRecords = await fetchEachOrRecordMissing(
-            "The reports of missing and set-aside records", Array(reachable)
-        ) {
-            [admin] in try await admin.describeSetAsideRecords(of: $0)
-        }.sorted { $0.key < $1.key }.map { .init(broker: $0.key, result: .success($0.value)) }
-    }
-
-    private func addTieredPartitions(of topics: [Identifier], to snapshot: inout ClusterSnapshot)
-        async
-    {
-        guard !topics.isEmpty else { return }
-        let brokers = snapshot.reachableBrokers.map(\.id)
-        for report in await BrokerTieredPartitions.fetch(topics, from: brokers, using: admin) {
-            let statuses = await fetchOrRecordMissing("The status of tiered storage") {
-                try report.result.get()
-            }
-            if statuses != nil { snapshot.tieredPartitions.append(report) }
-        }
     }
 
     // MARK: Offsets
@@ -280,6 +215,15 @@ final class EvidenceCollector: Sendable {
     }
 
     // MARK: Groups
+
+    /// Returns true if the group only stores offsets. Such a group has no protocol type, because no member has joined it.
+    func isSelfAssigned(_ group: GroupSample, id: Identifier) async -> Bool {
+        guard group.kind == .classic, group.members.isEmpty else { return false }
+        let listed = await fetchOrRecordMissing("The group's protocol type") {
+            try await admin.listGroups(on: group.coordinator)
+        }
+        return listed?.first { $0.id == id }?.protocolType.isEmpty == true
+    }
 
     /// Describes a group and reads its offsets. If `kind` is nil, each kind of group is tried.
     func sampleGroup(_ id: Identifier, kind: GroupSample.Kind?) async throws(ClientError)

@@ -1,4 +1,5 @@
 public import ClientRuntime
+internal import Health
 internal import Model
 internal import TextFormats
 
@@ -32,7 +33,8 @@ public struct Explainer: Sendable {
 
     private func makeCollector() -> EvidenceCollector {
         EvidenceCollector(
-            admin: admin, probe: ClusterProbe(client, runtime: runtime, topics: .none))
+            admin: admin, probe: ClusterProbe(client, runtime: runtime, topics: .none),
+            inspector: ClusterInspector(client: client, runtime: runtime))
     }
 
     /// Examines a topic, a partition or a group.
@@ -118,10 +120,11 @@ public struct Explainer: Sendable {
         if groups.count > Self.groupsMax {
             notes.append(
                 HealthFinding(
-                    .note, "unexamined-groups", "Some groups were not checked for unread records.",
+                    .note, progress: .unexaminedGroups,
+                    "Some groups were not checked for unread records.",
                     evidence:
                         "\(Self.groupsMax) of the cluster's \(groups.count) groups were examined",
-                    remedy: "run martlet explain group NAME for a specific group"))
+                    remedies: [.explainGroup(nil)]))
         }
         let lags = await collector.fetchEachOrRecordMissing(
             "The offsets of some groups", groups.prefix(Self.groupsMax).map(\.id)
@@ -134,11 +137,11 @@ public struct Explainer: Sendable {
         guard let worst = lags.first else { return notes }
         return notes + [
             HealthFinding(
-                .note, "lagging-groups",
+                .note, progress: .laggingGroups,
                 "\(counted(lags.count, "group")) \(lags.count == 1 ? "has" : "have") unread records.",
                 evidence: lags.prefix(5).map { "\($0.key): \(counted($0.value, "record"))" }.joined(
                     separator: ", "),
-                remedy: "run martlet explain group \(worst.key.shellOperand)")
+                remedies: [.explainGroup(worst.key)])
         ]
     }
 
@@ -146,7 +149,7 @@ public struct Explainer: Sendable {
 
     private func explainGroup(_ id: Identifier) async throws(ClientError) -> Explanation {
         let collector = makeCollector()
-        let group: GroupSample
+        var group: GroupSample
         do { group = try await collector.sampleGroup(id, kind: nil) } catch {
             switch error {
             case .rejected(.groupIdNotFound, _):
@@ -170,6 +173,7 @@ public struct Explainer: Sendable {
             default: throw error
             }
         }
+        group.isSelfAssigned = await collector.isSelfAssigned(group, id: id)
         let partitions = group.partitions
         var topics: [TopicDescription] = []
         for (name, result) in try await admin.describeTopics(Set(partitions.map(\.topic)).sorted())
@@ -203,7 +207,7 @@ public struct Explainer: Sendable {
     {
         let collector = makeCollector()
         var (findings, observations): ([HealthFinding], [String]) = ([], [])
-        var remedy = "run martlet doctor; the topic __consumer_offsets must exist and have leaders"
+        var remedy = Remedy.restoreCoordinator(nil)
         let offsets = await collector.fetchOrRecordMissing("The partition that stores the group") {
             try await describeTopic("__consumer_offsets")
         }
@@ -213,13 +217,12 @@ public struct Explainer: Sendable {
             let evidence = try await collector.collectEvidence([topic], group: nil, for: .zero)
             findings = ExplanationChecks.partitionFindings(evidence)
             observations = ExplanationChecks.observations(evidence)
-            remedy =
-                "restore the leader of \(topic.name)-\(number), which is the group's coordinator"
+            remedy = .restoreCoordinator(TopicPartition(topic.name, number))
         }
         let finding = HealthFinding(
-            .error, "coordinator-unavailable",
+            .error, progress: .coordinatorUnavailable,
             "The group has no coordinator, so members can neither join nor commit offsets.",
-            evidence: failure.description, remedy: remedy)
+            evidence: failure.description, remedies: [remedy])
         return Explanation(
             .group(id), findings: findings + [finding], observations: observations,
             unavailableEvidence: collector.gaps)

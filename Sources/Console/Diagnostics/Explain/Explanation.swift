@@ -1,3 +1,4 @@
+public import Health
 public import Model
 
 /// The state of one topic, partition or group, with the reasons why it is unavailable, lagging or rebalancing.
@@ -33,7 +34,7 @@ public struct Explanation: Sendable {
     /// The condition of the topic, partition or group. If several conditions apply, the first in this order is
     /// reported.
     public enum State: String, Sendable {
-        /// Clients cannot read or write some partition, or the group has no coordinator.
+        /// Clients cannot read or write some partition or some of its records, or the group has no coordinator.
         case unavailable
         case rebalancing
         /// Records that existed when the observation began were still unconsumed or unreadable when it ended.
@@ -71,59 +72,27 @@ public struct Explanation: Sendable {
         self.unavailableEvidence = unavailableEvidence
         let states = findings.filter { $0.severity > .note }.map(Self.state(of:))
         state =
-            [.unavailable, .rebalancing, .lagging, .degraded].first(where: states.contains)
+            [.unavailable, .rebalancing, .lagging, .degraded, .unverified].first(
+                where: states.contains)
             ?? (unavailableEvidence.isEmpty ? .healthy : .unverified)
     }
 
     private static func state(of finding: HealthFinding) -> State {
-        switch finding.check {
-        case "leaderless", "leader-unreachable", "below-min-isr", "coordinator-unavailable":
-            .unavailable
-        case "missing-records", "corrupt-records", "remote-read":
-            finding.severity == .error ? .unavailable : .degraded
-        case "rebalancing": .rebalancing
-        case "open-transaction", "stalled-follower", "slow-member", "group-lag", "no-members",
-            "offset-out-of-range":
-            .lagging
-        default: .degraded
+        if finding.reportsMissingObservation { return .unverified }
+        if finding.isOf(.stalledFollower) { return .lagging }
+        guard let check = ProgressCheck(rawValue: finding.check) else {
+            // An error that names no examined partition concerns a broker or the quorum.
+            return finding.severity == .error && !finding.partitions.isEmpty
+                ? .unavailable : .degraded
+        }
+        return switch check {
+        case .coordinatorUnavailable: .unavailable
+        case .rebalancing: .rebalancing
+        case .openTransaction, .slowMember, .groupLag, .noMembers, .offsetOutOfRange: .lagging
+        case .followerBehind, .reassignment, .recentRebalance, .frequentRebalances,
+            .offsetBeyondEnd,
+            .selfAssigned, .unassignedPartitions, .laggingGroups, .unexaminedGroups:
+            .degraded
         }
     }
-}
-
-extension Duration {
-    /// The duration for a message, such as `250 ms`, `12 s` or `3 h`.
-    var rounded: String {
-        switch max(inMilliseconds, 0) {
-        case let short where short < 2_000: "\(short) ms"
-        case let time where time < 120_000: "\(time / 1_000) s"
-        case let time where time < 7_200_000: "\(time / 60_000) min"
-        case let long: "\(long / 3_600_000) h"
-        }
-    }
-}
-
-/// Returns the count followed by the noun in its singular or plural form, such as `1 record`.
-package func counted(_ count: some BinaryInteger, _ noun: String) -> String {
-    "\(count) \(noun)\(count == 1 ? "" : "s")"
-}
-
-extension Identifier {
-    /// The name, quoted as a single shell argument. Quoting prevents command injection, because clients choose group
-    /// IDs and transactional IDs, and operators paste the suggested commands into a shell.
-    private var shellWord: String {
-        let isPlain = text.unicodeScalars.allSatisfy {
-            $0.isASCII
-                && ($0.properties.isAlphabetic || "0123456789._-:/@".unicodeScalars.contains($0))
-        }
-        if isPlain, !isEmpty { return text }
-        return "'" + text.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
-    }
-
-    /// Returns `--option name`. If the name starts with a dash, the form `--option=name` keeps it from being an option.
-    func formattedAsShellOption(_ option: String) -> String {
-        "--\(option)\(text.hasPrefix("-") ? "=" : " ")\(shellWord)"
-    }
-
-    /// The name as the last argument of a shell command, preceded by `--` if the name starts with a dash.
-    var shellOperand: String { (text.hasPrefix("-") ? "-- " : "") + shellWord }
 }

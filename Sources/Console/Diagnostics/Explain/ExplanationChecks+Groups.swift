@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import Health
 internal import Model
 
 extension ExplanationChecks {
@@ -12,8 +13,9 @@ extension ExplanationChecks {
         let history = recentRebalanceFindings(group, now: evidence.last.time, id: id)
         // The assignment is incomplete during a rebalance, so lag cannot be attributed to members.
         if group.isRebalancing { return [ongoingRebalanceFinding(of: group)] + history }
-        return offsetOutOfRangeFindings(evidence, group, id: id) + offsetBeyondEndFindings(evidence)
-            + groupLagFindings(evidence, group) + history
+        return offsetOutOfRangeFindings(evidence, group, id: id)
+            + offsetBeyondEndFindings(evidence, id: id)
+            + groupLagFindings(evidence, group, id: id) + history
     }
 
     // MARK: Rebalances
@@ -40,16 +42,12 @@ extension ExplanationChecks {
             member.pendingStep.map { (member.label, $0) }
         }
         details += pending.dropFirst().prefix(mentionsMax).map { "\($0) \($1)" }
-        let remedy =
-            group.state == "NotReady"
-            ? "create the topology's source topics; martlet streams-groups --describe shows the group"
-            : "a member continues only when its application polls, so unblock or restart the application; "
-                + "the coordinator removes the member after max.poll.interval.ms"
+        let remedy: Remedy = group.state == "NotReady" ? .createSourceTopics : .unblockMember
         return HealthFinding(
-            .warning, "rebalancing",
+            .warning, progress: .rebalancing,
             pending.first.map { "The rebalance waits for member \($0), which \($1)." }
                 ?? "The group's members do not have their final assignment yet.",
-            evidence: details.joined(separator: "; "), remedy: remedy)
+            evidence: details.joined(separator: "; "), remedies: [remedy])
     }
 
     private static func recentRebalanceFindings(
@@ -59,8 +57,6 @@ extension ExplanationChecks {
     {
         let recent = group.history.filter { now - $0.startTime < recentRebalances.age }
         guard let last = recent.last else { return [] }
-        let command =
-            "martlet consumer-groups --describe \(id.formattedAsShellOption("group")) --history lists the rebalances"
         var details =
             "the last rebalance began \((now - last.startTime).rounded) ago because "
             + "\(rebalanceCauseText(last.cause, last.member, in: group)), and took \(last.duration.rounded)"
@@ -70,21 +66,20 @@ extension ExplanationChecks {
         guard recent.count >= recentRebalances.limit else {
             return [
                 HealthFinding(
-                    .note, "recent-rebalance", "The group rebalanced recently.", evidence: details,
-                    remedy: command)
+                    .note, progress: .recentRebalance, "The group rebalanced recently.",
+                    evidence: details,
+                    remedies: [.listRebalances(of: id)])
             ]
         }
         let causes = Dictionary(grouping: recent, by: \.cause).map { ($0.value.count, $0.key) }
             .sorted { $0 > $1 }
         return [
             HealthFinding(
-                .warning, "frequent-rebalances",
+                .warning, progress: .frequentRebalances,
                 "The group rebalanced \(recent.count) times in \(recentRebalances.age.rounded).",
                 evidence: (causes.prefix(mentionsMax).map { "\($0) because \($1)" } + [details])
                     .joined(separator: "; "),
-                remedy:
-                    "if members time out, check their processes, session.timeout.ms and max.poll.interval.ms; "
-                    + "if they restart, set group.instance.id; \(command)")
+                remedies: [.stabilizeMembers, .listRebalances(of: id)])
         ]
     }
 
@@ -104,18 +99,17 @@ extension ExplanationChecks {
         guard !details.isEmpty else { return [] }
         return [
             HealthFinding(
-                .warning, "offset-out-of-range",
+                .warning, progress: .offsetOutOfRange,
                 "Records were deleted before the group consumed them.",
                 evidence: details.prefix(mentionsMax).joined(separator: "; "),
-                remedy:
-                    "consumers continue according to auto.offset.reset; raise the topic's retention, or "
-                    + "keep the group running")
+                remedies: [.raiseRetention])
         ]
     }
 
     /// Reports committed offsets that are beyond the end of the log, for example after a truncation. Without this
     /// finding, such a group would appear to have no lag.
-    private static func offsetBeyondEndFindings(_ evidence: ExplanationEvidence) -> [HealthFinding]
+    private static func offsetBeyondEndFindings(_ evidence: ExplanationEvidence, id: Identifier)
+        -> [HealthFinding]
     {
         // The committed offsets of the first sample were read before the high watermarks, so a valid offset cannot
         // exceed its high watermark.
@@ -129,11 +123,10 @@ extension ExplanationChecks {
         guard !details.isEmpty else { return [] }
         return [
             HealthFinding(
-                .warning, "offset-beyond-end",
+                .warning, progress: .offsetBeyondEnd,
                 "The group has committed an offset beyond the end of the log, so it can skip records.",
                 evidence: details.prefix(mentionsMax).joined(separator: "; "),
-                remedy:
-                    "stop the group's consumers, and run martlet consumer-groups --reset-offsets")
+                remedies: [.rewindGroup(id)])
         ]
     }
 
@@ -154,7 +147,7 @@ extension ExplanationChecks {
             let oldest = partitions.compactMap { evidence.oldestUnread[$0] }.filter { $0 != .none }
                 .min()
             text =
-                "\(counted(lag, "unread record")) in \(ClusterChecks.abbreviatedList(partitions))"
+                "\(counted(lag, "unread record")) in \(abbreviatedList(partitions))"
                 + (oldest.map { ", the oldest written \((evidence.last.time - $0).rounded) ago" }
                     ?? "")
                 + "; in \(evidence.elapsed.rounded), \(consumed) were committed and \(produced) arrived"
@@ -167,7 +160,9 @@ extension ExplanationChecks {
         }
     }
 
-    private static func groupLagFindings(_ evidence: ExplanationEvidence, _ group: GroupSample)
+    private static func groupLagFindings(
+        _ evidence: ExplanationEvidence, _ group: GroupSample, id: Identifier
+    )
         -> [HealthFinding]
     {
         // Ignore a lag of one offset, which may be only a transaction marker that the consumer never commits.
@@ -176,14 +171,23 @@ extension ExplanationChecks {
         }
         let total = GroupProgress(lagging, evidence)
         if group.members.isEmpty, total.consumed <= 0 {
+            let severity: HealthFinding.Severity = lagging.isEmpty ? .note : .warning
+            let details =
+                lagging.isEmpty ? "the group has consumed all readable records" : total.text
+            guard evidence.first.group?.isSelfAssigned == true else {
+                return [
+                    HealthFinding(
+                        severity, progress: .noMembers, "The group has no members.",
+                        evidence: details,
+                        remedies: [.startConsumers, .deleteGroup])
+                ]
+            }
             return [
                 HealthFinding(
-                    lagging.isEmpty ? .note : .warning, "no-members", "The group has no members.",
-                    evidence: lagging.isEmpty
-                        ? "the group has consumed all readable records" : total.text,
-                    remedy:
-                        "start the group's consumers, or delete the group if it is no longer needed"
-                )
+                    severity, progress: .selfAssigned,
+                    "The group's consumers assign their partitions themselves, so the committed offsets do not show "
+                        + "whether they are running.", evidence: details,
+                    remedies: [.observeUntilCheckpoint(id)])
             ]
         }
         guard !lagging.isEmpty else { return [] }
@@ -192,17 +196,17 @@ extension ExplanationChecks {
         if group.members.isEmpty || group.kind == .share {
             return [
                 HealthFinding(
-                    .warning, "group-lag", "The group \(total.trend).", evidence: total.text,
-                    remedy: "check the group's consumers, and add consumers if they are busy")
+                    .warning, progress: .groupLag, "The group \(total.trend).",
+                    evidence: total.text,
+                    remedies: [.addConsumers])
             ]
         }
         let unassigned = Set(lagging).subtracting(group.members.flatMap(\.partitions)).sorted()
         let stale = HealthFinding(
-            .note, "unassigned-partitions",
+            .note, progress: .unassignedPartitions,
             "The group has offsets in partitions that no member consumes.",
             evidence: GroupProgress(unassigned, evidence).text,
-            remedy:
-                "subscribe to these topics again, or run martlet consumer-groups --delete-offsets")
+            remedies: [.subscribeAgain, .deleteOffsets])
         return slowMemberFindings(evidence, group, lagging: Set(lagging))
             + (unassigned.isEmpty ? [] : [stale])
     }
@@ -222,19 +226,19 @@ extension ExplanationChecks {
         var comparison = "members that lag: \(slow.count), that keep up: \(current)"
         if idle > 0 { comparison += ", without partitions: \(idle)" }
         return slow.prefix(mentionsMax).map { member, progress in
-            let remedy =
+            let remedy: Remedy =
                 if progress.consumed <= 0 {
-                    "check whether the member is blocked, fails on one record, or commits rarely"
+                    .checkBlockedMember
                 } else if progress.consumed > progress.produced {
-                    "wait, or add consumers to catch up sooner"
+                    .waitForMember
                 } else if current > 0 {
-                    "check the member's host, and whether a few keys send most records to its partitions"
+                    .checkSkewedMember
                 } else {
-                    "make the processing faster, or add consumers; each partition has at most one consumer"
+                    .speedUpMembers
                 }
             return HealthFinding(
-                .warning, "slow-member", "Member \(member.label) \(progress.trend).",
-                evidence: "\(progress.text); \(comparison)", remedy: remedy)
+                .warning, progress: .slowMember, "Member \(member.label) \(progress.trend).",
+                evidence: "\(progress.text); \(comparison)", remedies: [remedy])
         }
     }
 }

@@ -1,8 +1,9 @@
 internal import ClientRuntime
+internal import Health
 internal import Model
 
-/// The checks of `martlet explain`. Each check is a pure function that derives findings from the collected evidence,
-/// including the progress that was measured during the observation.
+/// The checks of `martlet explain` that need the progress that was measured during the observation. Each check is a pure
+/// function of the collected evidence. The health model supplies all other findings.
 enum ExplanationChecks {
     /// The maximum number of members, replicas or transactions that are reported individually.
     static let mentionsMax = 5
@@ -10,80 +11,15 @@ enum ExplanationChecks {
 
     /// Returns the findings about the examined partitions, with causes before their consequences.
     static func partitionFindings(_ evidence: ExplanationEvidence) -> [HealthFinding] {
-        let snapshot = evidence.snapshot
-        let checks: [[HealthFinding]] = [
-            ClusterChecks.checkQuorumLoss(snapshot), ClusterChecks.checkListeners(snapshot),
-            ClusterChecks.checkIsolatedBrokers(snapshot), ClusterChecks.checkAgreement(snapshot),
-            ClusterChecks.checkLogDirectories(snapshot), ClusterChecks.checkDuplicateIDs(snapshot),
-            ClusterChecks.checkOfflinePartitions(snapshot), recordLossFindings(evidence),
-            unreachableReplicaFindings(evidence), laggingFollowerFindings(evidence),
-            ClusterChecks.checkUnderReplicatedPartitions(snapshot),
-            ClusterChecks.checkTieredStorage(snapshot), openTransactionFindings(evidence),
-            // A risky setting is not a failure, so it does not change the state.
-            ClusterChecks.checkReplicationSettings(snapshot).map { $0.withSeverity(.note) },
-        ]
-        return checks.flatMap { $0 }
-    }
-
-    /// Returns the findings about missing, lost and set-aside records that concern the examined partitions, or that
-    /// may concern them because the broker has not listed all its entries.
-    private static func recordLossFindings(_ evidence: ExplanationEvidence) -> [HealthFinding] {
-        let leaders = Dictionary(evidence.partitions.map { ($0.id, $0.state.leader) }) { $1 }
-        let reports = evidence.snapshot.setAsideRecords.flatMap(\.partitionFindings)
-        return reports.compactMap { report -> HealthFinding? in
-            let (finding, affectedLeaders) = (
-                report.finding, report.partitions.compactMap { leaders[$0] }
-            )
-            if affectedLeaders.contains(report.broker) { return finding }
-            // A follower's missing or corrupt records do not make fetches from the leader fail.
-            if !affectedLeaders.isEmpty {
-                return finding.withSeverity(min(finding.severity, .warning))
-            }
-            guard report.hasUnlistedEntries, finding.severity > .note,
-                evidence.snapshot.examinedBrokers?.contains(report.broker) ?? true
-            else { return nil }
-            return HealthFinding(
-                .warning, finding.check,
-                finding.problem
-                    + " The broker lists only some of the affected partitions, so the examined partitions may be "
-                    + "affected too.", evidence: finding.evidence, remedy: finding.remedy)
+        let examined = Set(evidence.partitions.map(\.id))
+        let hosts = Set(evidence.partitions.flatMap(\.state.replicas))
+        let general = HealthReport(evidence.snapshot.observations).findings.compactMap {
+            $0.narrowed(to: examined, on: hosts)
         }
-    }
-
-    /// Reports leaders and in-sync followers that do not respond, but that the controller has not replaced yet.
-    private static func unreachableReplicaFindings(_ evidence: ExplanationEvidence)
-        -> [HealthFinding]
-    {
-        let silent = evidence.snapshot.reachability.filter { $1 != .reachable }.keys.sorted()
-        return silent.flatMap { broker in
-            let id = broker.rawValue
-            let members = evidence.partitions.filter { $0.state.inSyncReplicas.contains(broker) }
-            let led = members.filter { $0.state.leader == broker }.map(\.id)
-            let followed = members.filter { ![broker, .none].contains($0.state.leader) }.map(\.id)
-            var findings: [HealthFinding] = []
-            if !led.isEmpty {
-                findings.append(
-                    HealthFinding(
-                        .error, "leader-unreachable",
-                        "Broker \(id) leads \(counted(led.count, "partition")) but does not respond.",
-                        evidence: ClusterChecks.abbreviatedList(led),
-                        remedy:
-                            "start broker \(id), or wait for broker.session.timeout.ms, after which the "
-                            + "controller elects another in-sync replica"))
-            }
-            if !followed.isEmpty {
-                findings.append(
-                    HealthFinding(
-                        .warning, "stalled-follower",
-                        "Broker \(id) does not respond but is still in the ISR, so consumers and writes with "
-                            + "acks=all may be waiting for it.",
-                        evidence: ClusterChecks.abbreviatedList(followed),
-                        remedy:
-                            "start broker \(id), or wait for replica.lag.time.max.ms, after which the broker "
-                            + "leaves the ISR"))
-            }
-            return findings
-        }
+        // A follower's progress says more than the fact that the follower lags.
+        let lag = general.firstIndex { $0.severity < .error && $0.broker == nil } ?? general.count
+        return general[..<lag] + laggingFollowerFindings(evidence) + general[lag...]
+            + openTransactionFindings(evidence)
     }
 
     /// Reports the progress of running replicas that are not in the ISR, including the replicas that a reassignment
@@ -131,18 +67,13 @@ enum ExplanationChecks {
         }
         let (id, count) = (broker.rawValue, counted(replicas.count, "partition"))
         return HealthFinding(
-            .warning, isMove ? "reassignment" : "follower-behind",
+            .warning, progress: isMove ? .reassignment : .followerBehind,
             isMove
                 ? "A reassignment is still copying \(count) to broker \(id)."
                 : "The follower on broker \(id) is behind in \(count).",
             evidence: details.joined(separator: "; ")
                 + (isThrottled ? "; replication is throttled" : ""),
-            remedy: isThrottled
-                ? "wait, repeat the command that started the move with a higher --throttle, or raise "
-                    + "leader.replication.throttled.rate and follower.replication.throttled.rate"
-                : "wait if the follower's offset advances; otherwise read the log of broker "
-                    + "\(id), and check its disks and its "
-                    + "network path to the leaders")
+            remedies: [isThrottled ? .raiseThrottle : .waitForFollower(broker)])
     }
 
     // MARK: Transactions
@@ -158,12 +89,12 @@ enum ExplanationChecks {
         guard findings.isEmpty, !blocked.isEmpty else { return findings }
         return [
             HealthFinding(
-                .warning, "open-transaction",
+                .warning, progress: .openTransaction,
                 "An open transaction blocks read_committed consumers.",
                 evidence: blockedOffsetsText(of: blocked, evidence),
-                remedy:
-                    "identify the transaction with martlet transactions describe-producers, which needs the ACL Read "
-                    + "on the topic")
+                remedies: [
+                    .identifyTransaction(in: blocked[0]), .letApplicationCommit(within: nil),
+                ])
         ]
     }
 
@@ -195,29 +126,30 @@ enum ExplanationChecks {
         guard let transaction = entry.transaction, transaction.partitions.contains(entry.partition)
         else {
             let start = entry.producer.transactionStart?.rawValue ?? 0
-            let topic = entry.partition.topic.formattedAsShellOption("topic")
             return HealthFinding(
-                .warning, "open-transaction",
+                .warning, progress: .openTransaction,
                 "An open transaction of \(producer) blocks read_committed consumers. It may be hanging.",
                 evidence: details
                     + "; no transaction that this user may describe includes the partition",
-                remedy:
-                    "confirm that the transaction hangs with martlet transactions find-hanging \(topic), "
-                    + "then run martlet transactions abort \(topic) --partition "
-                    + "\(entry.partition.partition) --start-offset \(start)")
+                remedies: [
+                    .findHangingTransaction(in: entry.partition.topic),
+                    .abortHangingTransaction(in: entry.partition, from: start),
+                ])
+        }
+        let remaining = transaction.startedAt.map {
+            transaction.timeout - (evidence.last.time - $0)
         }
         let age =
             transaction.startedAt.map { ", started \((evidence.last.time - $0).rounded) ago" } ?? ""
         return HealthFinding(
-            .warning, "open-transaction",
+            .warning, progress: .openTransaction,
             "The open transaction '\(transaction.id)' blocks read_committed consumers.",
             evidence:
                 "\(details); \(producer) is in state \(transaction.state)\(age), with a timeout of "
                 + transaction.timeout.rounded,
-            remedy:
-                "make the application commit or abort, wait for the timeout, or run martlet transactions "
-                + "forceTerminateTransaction \(transaction.id.formattedAsShellOption("transactionalId"))"
-        )
+            remedies: [
+                .letApplicationCommit(within: remaining), .terminateTransaction(transaction.id),
+            ])
     }
 
     // MARK: Observations
@@ -236,15 +168,23 @@ enum ExplanationChecks {
             }.map(\.id))
         let ordered =
             all.filter { !healthy.contains($0.id) } + all.filter { healthy.contains($0.id) }
-        let tiered = evidence.snapshot.tieredPartitions.byPartition
+        let observed = evidence.snapshot.observations
+        let statuses = observed.observedNodes.flatMap(\.tieredPartitions).filter(
+            \.describesRemoteLog)
+        let tiered = Dictionary(statuses.map { ($0.partition, $0) }) { $1 }
+        let unresponsive = observed.unresponsiveBrokers
+        let tolerances = Dictionary(
+            observed.partitions.map { ($0.name, FailureTolerance(of: $0, without: unresponsive)) }
+        ) { $1 }
         var lines = ordered.prefix(observedPartitionsMax).map { id, topic, state in
             let parts: [String?] = [
                 state.leader == .none ? "no leader" : "leader \(state.leader.rawValue)",
-                "replicas [\(ClusterChecks.brokerIDList(state.replicas))]",
-                "ISR [\(ClusterChecks.brokerIDList(state.inSyncReplicas))]",
+                "replicas [\(brokerIDList(state.replicas))]",
+                "ISR [\(brokerIDList(state.inSyncReplicas))]",
                 topic.minInSync.map { "min.insync.replicas \($0)" },
                 last.highWatermarks[id].map { "high watermark \($0)" },
                 last.group?.offsets[id].map { "committed \($0)" }, tiered[id]?.summary,
+                tolerances[id].map { "accepts writes after \(counted($0.writes, "more failure"))" },
             ]
             return "\(id): " + parts.compactMap { $0 }.joined(separator: ", ")
         }

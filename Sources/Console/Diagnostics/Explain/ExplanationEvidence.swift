@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import Health
 internal import Model
 
 /// A sample of partition offsets and of a group's state, taken at one point in time. All offsets are non-negative.
@@ -42,6 +43,9 @@ struct GroupSample: Sendable {
     var currentRebalance: CurrentGroupRebalance?
     /// The committed offsets, or the start offsets of a share group.
     var offsets: [TopicPartition: Int64] = [:]
+    /// True if no consumer has ever joined the group, so that its consumers assign their partitions themselves. Only the
+    /// first sample has this value.
+    var isSelfAssigned = false
 
     var isRebalancing: Bool {
         ["PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "NotReady"]
@@ -74,7 +78,7 @@ struct GroupSample: Sendable {
                     ? "has not rejoined" : "has not sent the assignment"
             } else if !surplus.isEmpty {
                 sample.pendingStep =
-                    "has not released \(ClusterChecks.abbreviatedList(surplus.sorted()))"
+                    "has not released \(abbreviatedList(surplus.sorted()))"
             } else if let epoch = member.epoch, epoch < group.targetEpoch ?? epoch {
                 sample.pendingStep = Self.awaitedAcknowledgement
             }
@@ -110,7 +114,7 @@ struct BlockingTransaction: Sendable {
 
 /// The data that `Explainer` has collected, from which `ExplanationChecks` derives findings without any I/O.
 struct ExplanationEvidence: Sendable {
-    /// The cluster snapshot, limited to the examined partitions and the brokers that host their replicas.
+    /// The cluster snapshot, whose topics contain only the examined partitions.
     var snapshot: ClusterSnapshot
     /// The topics whose follower replication is throttled.
     var throttledTopics: Set<Identifier> = []

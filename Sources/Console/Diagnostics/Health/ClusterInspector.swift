@@ -1,68 +1,144 @@
 package import ClientRuntime
+internal import Health
 package import Model
+internal import WireMessages
 
-/// The collector of the `ClusterSnapshot` that `martlet doctor` checks. If a request fails, the snapshot omits its data
-/// or contains the error.
+/// The collector of everything that the health model examines. `status`, `doctor`, `explain` and the console all use
+/// it. If a request fails, the snapshot contains the error, and the model reports the missing observation.
+///
+/// The inspector skips the brokers and the quorum that the probe has found unavailable, so that it does not wait for
+/// further timeouts during an outage.
 package struct ClusterInspector: Sendable {
-    /// The client for topic metadata and for requests to specific brokers.
-    let admin: Admin
-    let client: ClientConfiguration
-    let runtime: ClientRuntime
-
-    private static let responseTimeout = Duration.seconds(5)
     /// The timeout of one admin operation. An unhealthy cluster may respond late or not at all.
     package static let operationTimeout = Duration.seconds(10)
+    private static let responseTimeout = Duration.seconds(5)
+    /// The timeout for a fenced broker, which is expected not to respond.
+    private static let fencedTimeout = Duration.seconds(1)
 
-    package init(admin: Admin, client: ClientConfiguration, runtime: ClientRuntime) {
-        (self.admin, self.client, self.runtime) = (admin, client, runtime)
+    private let client: ClientConfiguration
+    private let runtime: ClientRuntime
+
+    package init(client: ClientConfiguration, runtime: ClientRuntime) {
+        var client = client
+        client.operationTimeout = min(Self.operationTimeout, client.operationTimeout)
+        (self.client, self.runtime) = (client, runtime)
     }
 
-    /// Adds details to the cluster snapshot from a `ClusterProbe`. This method skips brokers and a quorum that the
-    /// probe found unavailable, so that it does not wait for further timeouts during an outage.
-    package func snapshot(extending probed: ClusterSnapshot) async -> ClusterSnapshot {
-        var snapshot = probed
-        let reachesController = HealthAssessment(.snapshot(probed)).suspected.isEmpty
-        async let addingReplicas = reachesController ? replicasBeingAdded() : [:]
-        let unchecked = snapshot.unfencedBrokers.filter {
-            [.reachable, .notProbed].contains(snapshot.reachability[$0.id])
-        }
-        let probes = await concurrently(unchecked) { node throws(ClientError) in
-            await probeReachability(node, of: probed.cluster.clusterID)
-        }
-        for (node, result) in probes { snapshot.reachability[node.id] = result.value }
-        for node in snapshot.unfencedBrokers where snapshot.reachability[node.id] == .reachable {
-            let directories = await Result { () async throws(ClientError) in
-                try await admin.describeDiskSpace(of: node.id)
+    /// Observes the whole cluster.
+    ///
+    /// - Parameters:
+    ///   - probe: A probe that watches no topics.
+    ///   - readsTimestamps: True to also read the largest timestamp of each partition, which can only cause a note.
+    package func inspect(using probe: ClusterProbe, readsTimestamps: Bool = false) async
+        -> ClusterProbe.Outcome
+    {
+        let outcome = await probe.probeUntilConfirmed()
+        guard case .snapshot(var snapshot) = outcome else { return outcome }
+        await addBrokers(Set(snapshot.cluster.nodes.map(\.id)), to: &snapshot)
+        if let source = snapshot.source {
+            switch await request(to: source, Self.describeAllTopics) {
+            case .success(let topics): (snapshot.topics, snapshot.hasAllTopics) = (topics, true)
+            case .failure(let error): snapshot.topicsFailure = error
             }
-            snapshot.directories.append(.init(broker: node.id, result: directories))
-            snapshot.replicationConfigs.append(
-                .init(broker: node.id, settings: await replicationConfigs(of: node.id)))
         }
-        snapshot.setAsideRecords = await BrokerSetAsideRecords.fetch(
-            from: snapshot.reachableBrokers.map(\.id), using: admin)
-        do {
-            snapshot.topics = try await describeAllTopics()
-            snapshot.tieredPartitions = try await describeTieredPartitions(snapshot)
-            snapshot.maxTimestamps = await fetchMaxRecordTimestamps(snapshot)
-        } catch {
-            snapshot.topicsFailure = error
+        await addReassignments(to: &snapshot)
+        if readsTimestamps { snapshot.maxTimestamps = await maxTimestamps(in: snapshot) }
+        return .snapshot(snapshot)
+    }
+
+    /// Runs `operation` on a connection of its own to one server, so that no other server can delay it.
+    private func request<Output: Sendable>(
+        to address: ServerAddress, within timeout: Duration? = nil,
+        _ operation: @Sendable (Admin) async throws(ClientError) -> Output
+    ) async -> Result<Output, ClientError> {
+        var direct = client
+        (direct.bootstrapServers, direct.isDirect) = ([address], true)
+        return await Result { [direct] () async throws(ClientError) in
+            try await withTemporaryAdmin(direct, runtime, timeout: timeout, operation)
         }
-        snapshot.addingReplicas = await addingReplicas
-        return snapshot
     }
 
     // MARK: Brokers
 
-    private func probeReachability(
-        _ node: NodeDescription, of clusterID: String
-    ) async -> ClusterSnapshot.Reachability {
+    private struct BrokerDetails: Sendable {
+        var reachability: Reachability
+        var node: ClusterObservations.NodeResponse?
+        var view: ServerResponses?
+        var replicaSettings: [String: Int]?
+    }
+
+    /// Adds the observations and the settings of these brokers.
+    func addBrokers(_ ids: Set<BrokerID>, to snapshot: inout ClusterSnapshot) async {
+        let probed = snapshot
+        let results = await concurrently(probed.cluster.nodes.filter { ids.contains($0.id) }) {
+            node throws(ClientError) in
+            node.isFenced
+                ? await details(ofFenced: node, in: probed) : await details(of: node, in: probed)
+        }
+        for (node, result) in results {
+            guard let details = result.value else { continue }
+            if node.isFenced {
+                snapshot.fencedReachability[node.id] = details.reachability
+            } else {
+                snapshot.reachability[node.id] = details.reachability
+            }
+            snapshot.nodes[node.id] = details.node
+            snapshot.replicaSettings[node.id] = details.replicaSettings
+            if let view = details.view { snapshot.views.append(view) }
+        }
+    }
+
+    private func details(of node: NodeDescription, in snapshot: ClusterSnapshot) async
+        -> BrokerDetails
+    {
+        var details = BrokerDetails(reachability: snapshot.reachability[node.id] ?? .notProbed)
+        // A broker's health report proves its identity. Other brokers need a further request.
+        if [.reachable, .notProbed].contains(details.reachability),
+            snapshot.healthReport(of: node.id) == nil
+        {
+            details.reachability = await identify(node, of: snapshot.cluster.clusterID)
+        }
+        guard details.reachability == .reachable else { return details }
+        let result = await request(to: node.address) { admin throws(ClientError) in
+            (try await admin.observeNode(node.id), await Self.replicaSettings(of: node.id, admin))
+        }
+        switch result {
+        case .success(let (observed, settings)):
+            (details.node, details.replicaSettings) = (.observed(observed), settings)
+        case .failure(let error): details.node = .failed(reason: error.description)
+        }
+        return details
+    }
+
+    /// Finds out whether a fenced broker is running. If it is, its observations may show why it is fenced.
+    private func details(ofFenced node: NodeDescription, in snapshot: ClusterSnapshot) async
+        -> BrokerDetails
+    {
+        let described = await request(to: node.address, within: Self.fencedTimeout) {
+            admin throws(ClientError) in try await admin.describeCluster()
+        }
+        switch described {
+        case .failure(let error): return BrokerDetails(reachability: Reachability(error))
+        case .success(let cluster):
+            guard cluster.clusterID == snapshot.cluster.clusterID,
+                cluster.healthReport?.brokerID == node.id
+            else { return BrokerDetails(reachability: .notProbed) }
+            let observed = await request(to: node.address, within: Self.fencedTimeout) {
+                admin throws(ClientError) in try await admin.observeNode(node.id)
+            }
+            return BrokerDetails(
+                reachability: .reachable, node: observed.value.map { .observed($0) },
+                view: ServerResponses(address: node.address, cluster: cluster))
+        }
+    }
+
+    private func identify(_ node: NodeDescription, of clusterID: String) async -> Reachability {
         do {
             let response = try await Self.probe(node.address, for: node.id, client, runtime)
             if response.clusterID != clusterID { return .otherCluster(response.clusterID) }
             return response.isExpected ? .reachable : .otherNode
         } catch {
-            if case .unresponsive = error { return .unresponsive(reason: error.description) }
-            return .down(reason: error.description)
+            return Reachability(error)
         }
     }
 
@@ -80,80 +156,79 @@ package struct ClusterInspector: Sendable {
         }
     }
 
-    private func replicationConfigs(of broker: BrokerID) async -> [String: Int] {
-        var replicationConfigs: [String: Int] = [:]
-        let resource = ConfigResource(.broker, Identifier(node: broker))
-        // Other broker versions may lack some of these configs. The checks skip a config that is not returned.
+    /// Returns the settings that the broker returns. It may lack some of them, or the user may not read them.
+    private static func replicaSettings(of broker: BrokerID, _ admin: Admin) async -> [String: Int]
+    {
         let described = await Result { () async throws(ClientError) in
-            try await admin.describeConfigs([resource])
+            try await admin.describeConfigs([ConfigResource(.broker, Identifier(node: broker))])
         }
+        var settings: [String: Int] = [:]
         for entry in (described.value ?? []).flatMap(\.entries)
-        where ClusterSnapshot.replicaSettings.contains(entry.name) {
-            replicationConfigs[entry.name] = entry.value.flatMap { Int($0) }
+        where BrokerObservation.replicaSettingNames.contains(entry.name) {
+            settings[entry.name] = entry.value.flatMap { Int($0) }
         }
-        return replicationConfigs
+        return settings
     }
 
     // MARK: Topics
 
-    /// Returns the replicas that partition reassignments are adding. The result is empty if no controller is active; a
-    /// separate health check reports that problem.
-    private func replicasBeingAdded() async -> [TopicPartition: Set<BrokerID>] {
-        let found = await Result { () async throws(ClientError) in
-            try await withTemporaryAdmin(client, runtime) { admin throws(ClientError) in
-                try await admin.listReassignments()
-            }
-        }
-        guard case .success(let reassignments) = found else { return [:] }
-        return Dictionary(
-            reassignments.map { ($0.partition, Set($0.adding)) }, uniquingKeysWith: { $1 })
-    }
-
-    private func describeAllTopics() async throws(ClientError) -> [ClusterSnapshot.Topic] {
-        let names = try await admin.listTopics().map(\.name)
-        let described = try await admin.describeTopics(names)
+    @Sendable private static func describeAllTopics(_ admin: Admin) async throws(ClientError)
+        -> [ClusterSnapshot.Topic]
+    {
+        let listed = try await admin.listTopics()
+        // Describe topics with offline partitions again, because Metadata omits the eligible leader replicas.
+        let offline = listed.filter { $0.partitions.contains { $0.leader == .none } }
+        let details = Dictionary(
+            try await admin.describeTopics(offline.map(\.name)).map { ($0, $1) }
+        ) { $1 }
+        let names = listed.map(\.name)
         let minimums = try await admin.topicConfig("min.insync.replicas", of: names)
         let unclean = try await admin.topicConfig("unclean.leader.election.enable", of: names)
-        return described.compactMap { name, result in
-            // Skip a topic that was deleted after it was listed.
-            guard case .success(let description) = result else { return nil }
-            return ClusterSnapshot.Topic(
-                description: description, minInSync: minimums[name].flatMap { Int($0) },
-                allowsUncleanElection: unclean[name] == "true")
+        return listed.map { topic in
+            ClusterSnapshot.Topic(
+                description: details[topic.name]?.value ?? topic,
+                minInSync: minimums[topic.name].flatMap { Int($0) },
+                allowsUncleanElection: unclean[topic.name] == "true")
         }
     }
 
-    private func describeTieredPartitions(_ snapshot: ClusterSnapshot) async throws(ClientError)
-        -> [BrokerTieredPartitions]
+    /// Adds the replicas that reassignments are adding, if any replica is out of sync. If the request fails, the model
+    /// reports those replicas as lagging.
+    func addReassignments(to snapshot: inout ClusterSnapshot) async {
+        guard let source = snapshot.source, !snapshot.isQuorumLost,
+            snapshot.partitions.contains(where: { $1.inSyncReplicas.count < $1.replicas.count })
+        else { return }
+        let moves = await request(to: source, within: ClusterProbe.requestTimeout) {
+            admin throws(ClientError) in try await admin.listReassignments()
+        }
+        for move in moves.value ?? [] { snapshot.addingReplicas[move.partition] = Set(move.adding) }
+    }
+
+    private func maxTimestamps(in snapshot: ClusterSnapshot) async
+        -> [(partition: TopicPartition, time: Timestamp)]
     {
-        let tiering = try await admin.topicConfig(
-            "remote.storage.enable", of: snapshot.topics.map(\.description.name))
-        // A topic that has lost its configs can still have remote records.
-        let hasMetadataTopic = snapshot.topics.contains {
-            $0.description.name == .remoteLogMetadataTopic
+        let led = snapshot.partitions.filter { snapshot.reachability[$1.leader] == .reachable }
+            .map { TopicPartition($0.description.name, $1.partition) }
+        var connected = client
+        connected.bootstrapServers = snapshot.reachableBrokers.map(\.address)
+        guard !led.isEmpty else { return [] }
+        // A failure is ignored, because other checks report a broker that does not respond.
+        let listed = await Result { [connected] () async throws(ClientError) in
+            try await withTemporaryAdmin(connected, runtime) { admin throws(ClientError) in
+                try await admin.listOffsets(led.map { ($0, .maxTimestamp) })
+            }
         }
-        guard tiering.values.contains("true") || hasMetadataTopic else { return [] }
-        return await BrokerTieredPartitions.fetch(
-            [], from: snapshot.reachableBrokers.map(\.id), using: admin)
-    }
-
-    private func fetchMaxRecordTimestamps(
-        _ snapshot: ClusterSnapshot
-    ) async -> [(partition: TopicPartition, time: Timestamp)] {
-        let reachable = snapshot.partitions.filter {
-            snapshot.reachability[$0.partition.leader] == .reachable
-        }
-        let led = reachable.map { topic, partition in
-            TopicPartition(topic.description.name, partition.partition)
-        }
-        let found = await Result { () async throws(ClientError) in
-            try await admin.listOffsets(led.map { ($0, .maxTimestamp) })
-        }
-        // Ignore the failure here, because other health checks report a broker that does not respond.
-        guard case .success(let listed) = found else { return [] }
-        return listed.compactMap { partition, result in
+        return (listed.value ?? []).compactMap { partition, result in
             guard case .success(let offset) = result, offset.timestamp != .none else { return nil }
             return (partition, offset.timestamp)
         }
+    }
+}
+
+extension Reachability {
+    fileprivate init(_ error: ClientError) {
+        self =
+            error.isTimeout
+            ? .unresponsive(reason: error.probeReason) : .down(reason: error.probeReason)
     }
 }

@@ -1,24 +1,18 @@
 package import ClientRuntime
+package import Health
 package import Model
 internal import WireMessages
 
-/// A snapshot of a running cluster's state, which is the input of the checks in `ClusterChecks`.
-package struct ClusterSnapshot: Sendable {
-    /// The result of connecting to a broker's advertised address.
-    package enum Reachability: Hashable, Sendable {
-        case reachable
-        /// The broker is running, but its advertised address is not reachable from this machine.
-        case advertisedAddressUnreachable(reason: String)
-        /// The connection failed, and nothing indicates that the broker is running.
-        case down(reason: String)
-        /// The broker accepts connections but does not respond.
-        case unresponsive(reason: String)
-        case otherCluster(String)
-        case otherNode
-        /// The broker was not probed, because it is fenced.
-        case notProbed
-    }
+/// The responses that one server returned during one round of a `ClusterProbe`.
+struct ServerResponses: Sendable {
+    let address: ServerAddress
+    let cluster: ClusterDescription
+    /// The quorum as described through this server, or nil if the request failed.
+    var quorum: QuorumDescription?
+}
 
+/// The responses that describe a running cluster. `observations` turns them into the input of the health model.
+package struct ClusterSnapshot: Sendable {
     package struct Topic: Sendable {
         package let description: TopicDescription
         package let minInSync: Int?
@@ -31,51 +25,31 @@ package struct ClusterSnapshot: Sendable {
         }
     }
 
-    package struct BrokerLogDirectories: Sendable {
-        package let broker: BrokerID
-        package let result: Result<[LogDirectoryDescription], ClientError>
-
-    }
-
-    /// One broker's replication configs, such as replication factors. The valid range of these configs depends on the
-    /// number of brokers.
-    package struct BrokerReplicationConfigs: Sendable {
-        package let broker: BrokerID
-        package let settings: [String: Int]
-
-    }
-
     package var cluster: ClusterDescription
     package var quorum = Result<QuorumDescription, ClientError>.failure(.closed)
+    /// The server that has supplied `cluster`, which is expected to have the most recent metadata.
+    var source: ServerAddress?
+    /// The results of connecting to the unfenced brokers.
     package var reachability: [BrokerID: Reachability] = [:]
+    var fencedReachability: [BrokerID: Reachability] = [:]
     /// Brokers that respond to clients but cannot reach the active controller.
     package var isolatedBrokers: [BrokerID] = []
     /// The responses of each server. The health checks compare them to detect servers that disagree.
     var views: [ServerResponses] = []
     package var topics: [Topic] = []
+    var hasAllTopics = false
     /// The error that prevented listing or describing the topics.
     package var topicsFailure: ClientError?
     /// The replicas that ongoing reassignments are adding.
     package var addingReplicas: [TopicPartition: Set<BrokerID>] = [:]
-    package var directories: [BrokerLogDirectories] = []
-    package var setAsideRecords: [BrokerSetAsideRecords] = []
-    package var tieredPartitions: [BrokerTieredPartitions] = []
-    package var replicationConfigs: [BrokerReplicationConfigs] = []
+    /// The responses to the requests for each broker's observations of itself.
+    package var nodes: [BrokerID: ClusterObservations.NodeResponse] = [:]
+    /// Each broker's configs whose value is a number of replicas.
+    var replicaSettings: [BrokerID: [String: Int]] = [:]
     /// The largest record timestamp of each partition, if its leader returned the timestamp.
     package var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []
-    /// The brokers to which the checks of individual brokers are limited, or nil to check all brokers.
-    var examinedBrokers: Set<BrokerID>?
     /// The local wall-clock time at which the quorum and the record timestamps were queried.
     package var now: Timestamp
-
-    /// The names of the broker configs whose value is a number of replicas.
-    package static let replicaSettings = [
-        "default.replication.factor", "offsets.topic.replication.factor",
-        "transaction.state.log.replication.factor",
-        "share.coordinator.state.topic.replication.factor",
-        "min.insync.replicas", "transaction.state.log.min.isr",
-        "share.coordinator.state.topic.min.isr",
-    ]
 
     /// The age of this snapshot's metadata, according to the broker that supplied the metadata. The age is nil if that
     /// broker runs Apache Kafka or has never confirmed its metadata with a controller.
@@ -91,8 +65,9 @@ package struct ClusterSnapshot: Sendable {
 
     package var unfencedBrokers: [NodeDescription] { cluster.nodes.filter { !$0.isFenced } }
 
-    var examinedNodes: [NodeDescription] {
-        cluster.nodes.filter { examinedBrokers?.contains($0.id) ?? true }
+    /// The unfenced brokers that responded to the probe.
+    package var reachableBrokers: [NodeDescription] {
+        unfencedBrokers.filter { reachability[$0.id] == .reachable }
     }
 
     /// All partitions in the snapshot, each paired with its topic.

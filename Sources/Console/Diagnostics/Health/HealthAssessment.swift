@@ -1,7 +1,7 @@
-internal import ClientRuntime
-internal import Model
+package import Health
 
-/// The findings of one probe round, divided into suspected failures and failures that the controller has confirmed.
+/// The findings of one probe round that can block a tool's command, divided into suspected failures and failures that the
+/// controller has confirmed.
 package struct HealthAssessment: Sendable {
     /// Failures that the probe inferred from connection errors and timeouts. A normal failover briefly causes the same
     /// errors, so a tool reports these failures only if they persist.
@@ -21,26 +21,24 @@ extension HealthAssessment {
         self.init()
         switch outcome {
         case .rejected: break
-        case .unreachable(let failures): suspected = [ClusterChecks.noResponseFinding(failures)]
-        case .snapshot(let snapshot) where snapshot.isQuorumLost:
-            // The quorum finding already names the unavailable nodes, and the partition metadata is stale, so no other
-            // check runs.
-            suspected = ClusterChecks.checkQuorumLoss(snapshot)
-            isQuorumLost = true
+        case .unreachable(let failures): suspected = [failures.noResponseFinding]
         case .snapshot(let snapshot):
-            let brokers = ClusterChecks.checkListeners(snapshot)
-            suspected =
-                brokers.filter { $0.check != "fenced-broker" }
-                + ClusterChecks.checkIsolatedBrokers(snapshot)
-                + ClusterChecks.checkAgreement(snapshot)
-                + ClusterChecks.checkExcessiveReplicationConfigs(
-                    snapshot, snapshot.cluster.nodes.count)
-            fenced = brokers.filter { $0.check == "fenced-broker" }
-            unavailable =
-                ClusterChecks.checkOfflinePartitions(snapshot)
-                + ClusterChecks.checkUnderReplicatedPartitions(snapshot).filter {
-                    $0.check == "below-min-isr"
-                }
+            let problems = HealthReport(snapshot.observations).problems
+            isQuorumLost = snapshot.isQuorumLost
+            guard !isQuorumLost else {
+                // This finding already names the unavailable nodes, and the metadata of the partitions is stale.
+                suspected = problems.filter { $0.isOf(.quorumMajority) }
+                return
+            }
+            suspected = problems.filter {
+                $0.isOf(
+                    .brokerDown, .silentBroker, .advertisedListener, .isolatedBroker,
+                    .brokerNotReady,
+                    .clusterIDMismatch, .quorumDisagreement, .metadataDivergence, .replicationFactor
+                )
+            }
+            fenced = problems.filter { $0.isOf(.fencedBroker) }
+            unavailable = problems.filter { $0.isOf(.leaderless, .belowMinISR) }
         }
     }
 }

@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import Health
 internal import Model
 
 /// The responses of one round of a `ClusterProbe`, and their interpretation. This type performs no I/O.
@@ -97,7 +98,7 @@ package struct ProbeRound: Sendable {
         guard let source else { return nil }
         var snapshot = ClusterSnapshot(cluster: source.cluster, now: now)
         snapshot.quorum = quorums[source.address] ?? .failure(.closed)
-        snapshot.views = views
+        (snapshot.source, snapshot.views) = (source.address, views)
         for node in snapshot.unfencedBrokers {
             let reachability = reachability(
                 of: node, failingFor: failingFor[node.address] ?? .zero, snapshot)
@@ -124,7 +125,7 @@ package struct ProbeRound: Sendable {
 
     private func reachability(
         of node: NodeDescription, failingFor: Duration, _ snapshot: ClusterSnapshot
-    ) -> ClusterSnapshot.Reachability {
+    ) -> Reachability {
         switch clusters[node.address] {
         case nil, .failure(.authenticationFailed)?, .failure(.unsupportedVersion)?:
             return .notProbed
@@ -144,9 +145,10 @@ package struct ProbeRound: Sendable {
     private func appearsToBeRunning(
         _ node: NodeDescription, failingFor: Duration, _ snapshot: ClusterSnapshot
     ) -> Bool {
-        if case .success(let quorum) = snapshot.quorum, let age = quorum.timeSinceFetch(of: node.id)
+        if case .success(let quorum) = snapshot.quorum,
+            let age = quorum.observation.timeSinceFetch(ofNode: node.id)
         {
-            return age <= QuorumDescription.fetchTimeout && age + Self.livenessMargin < failingFor
+            return age <= QuorumObservation.fetchTimeout && age + Self.livenessMargin < failingFor
         }
         // If a bootstrap server responds but no advertised address does, the advertised addresses must be wrong.
         let responding = responsive.map(\.address)

@@ -2,6 +2,7 @@ internal import Bytes
 internal import ClientRuntime
 internal import Diagnostics
 internal import Model
+internal import Platform
 internal import SASL
 internal import Telemetry
 
@@ -11,9 +12,10 @@ final class ClientIdentity: Sendable {
     /// The user's password or access token as the value of an HTTP `Authorization` header, or nil if there is none.
     let authorization: String?
     let registry: RegistryConnection?
-    /// The cached cluster snapshot for the checks of `martlet doctor`.
+    /// The cached observations for the health model, which the overview and the topic pages poll.
+    let health: CachedValue<ClusterProbe.Outcome>
+    /// The same observations with the record timestamps, as `martlet doctor` collects them.
     let doctor: CachedValue<ClusterProbe.Outcome>
-    let setAsideRecords: CachedValue<[BrokerSetAsideRecords]>
 
     init(_ configuration: ClientConfiguration, runtime: ClientRuntime, _ settings: ConsoleSettings)
     {
@@ -37,36 +39,25 @@ final class ClientIdentity: Sendable {
         registry = settings.schemaRegistryURL.map {
             RegistryConnection(url: $0, authorization: authorization, tls: settings.serviceTLS)
         }
+        // The inspection lists all partitions, so its result is reused for longer on a large cluster.
+        health = CachedValue(
+            maxAge: .seconds(2),
+            isCurrent: { outcome, time in SystemClock.monotonic() - time < outcome.extraDelay * 10 }
+        ) { () throws(ClientError) in await Self.inspectCluster(view, readsTimestamps: false) }
         doctor = CachedValue(maxAge: .seconds(10)) { () throws(ClientError) in
-            await Self.inspectCluster(view)
-        }
-        setAsideRecords = CachedValue(maxAge: .seconds(5)) { () throws(ClientError) in
-            try await Self.findSetAsideRecords(view)
+            await Self.inspectCluster(view, readsTimestamps: true)
         }
     }
 
-    private static func findSetAsideRecords(_ view: ClusterView) async throws(ClientError)
-        -> [BrokerSetAsideRecords]
+    private static func inspectCluster(_ view: ClusterView, readsTimestamps: Bool) async
+        -> ClusterProbe.Outcome
     {
-        let brokers = try await view.topology.value().upBrokers
-        return try await withTemporaryAdmin(
-            view.configuration, view.runtime, timeout: .seconds(3)
-        ) {
-            await BrokerSetAsideRecords.fetch(from: brokers, using: $0)
-        }
-    }
-
-    private static func inspectCluster(_ view: ClusterView) async -> ClusterProbe.Outcome {
         var client = view.configuration
         client.operationTimeout = ClusterInspector.operationTimeout
         let probe = ClusterProbe(client, runtime: view.runtime, topics: .none)
-        let outcome = await probe.probeUntilConfirmed()
+        let outcome = await ClusterInspector(client: client, runtime: view.runtime)
+            .inspect(using: probe, readsTimestamps: readsTimestamps)
         await probe.close()
-        guard case .snapshot(let probed) = outcome else { return outcome }
-        let admin = Admin(client, runtime: view.runtime)
-        let snapshot = await ClusterInspector(admin: admin, client: client, runtime: view.runtime)
-            .snapshot(extending: probed)
-        await admin.close()
-        return .snapshot(snapshot)
+        return outcome
     }
 }

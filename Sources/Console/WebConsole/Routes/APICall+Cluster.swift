@@ -88,9 +88,10 @@ extension APICall {
                 "lastFetch": replica.lastFetch == .none ? nil : Optional(replica.lastFetch),
             ])
         }
+        let observed = quorum.observation
         return object([
             "leaderId": quorum.leaderID, "epoch": quorum.leaderEpoch.rawValue,
-            "inactiveVoters": quorum.absentVoters + quorum.laggingVoters.map(\.id),
+            "inactiveVoters": observed.absentVoters + observed.laggingVoters.map(\.id),
             "highWatermark": quorum.highWatermark, "voters": quorum.voters.map(replicaJSON),
             "observers": quorum.observers.map(replicaJSON),
         ])
@@ -163,14 +164,11 @@ extension APICall {
     // MARK: Health
 
     func runDoctorChecks() async throws -> JSONValue {
+        let outcome = try await identity.doctor.value()
+        let findings = try Self.findings(of: outcome)
         var examined = object([:])
         var (time, metadataAge) = (SystemClock.wall(), Duration?.none)
-        let findings: [HealthFinding]
-        switch try await identity.doctor.value() {
-        case .rejected(let error): throw error
-        case .unreachable(let failures): findings = [ClusterChecks.noResponseFinding(failures)]
-        case .snapshot(let snapshot):
-            findings = ClusterChecks.findings(snapshot)
+        if case .snapshot(let snapshot) = outcome {
             (time, metadataAge) = (snapshot.now, snapshot.metadataAge)
             examined = object([
                 "brokers": snapshot.cluster.nodes.count, "topics": snapshot.topics.count,
@@ -179,27 +177,35 @@ extension APICall {
         }
         return object([
             "time": time, "examined": examined, "metadataAgeMs": metadataAge?.inMilliseconds,
-            "findings": findings.sorted { $0.severity > $1.severity }.map(Self.findingJSON),
+            "findings": findings.map(Self.findingJSON),
         ])
     }
 
-    /// Returns the findings about the records that the running brokers have set aside.
-    func listSetAsideFindings() async throws -> JSONValue {
-        let responses = try await identity.setAsideRecords.value()
-        let problems = responses.flatMap(\.partitionFindings).filter { $0.finding.severity > .note }
-        let partitions = problems.flatMap { problem in
-            problem.partitions.map {
-                object([
-                    "topic": $0.topic.text, "partition": $0.partition,
-                    "check": problem.finding.check,
-                ])
-            }
+    /// Returns the verdict and the problems of `martlet status`, and the partitions whose records are affected.
+    func describeStatus() async throws -> JSONValue {
+        let findings = try Self.findings(of: try await identity.health.value())
+        let problems = findings.filter { $0.severity > .note }
+        let losses = problems.filter {
+            $0.isOf(.lostRecords, .missingRecords, .corruptRecords, .setAside)
+        }
+        let partitions = losses.flatMap { loss in
+            loss.partitions.map { $0.jsonValue.adding(["check": loss.check]) }
         }
         return object([
-            "findings": ClusterChecks.setAsideFindings(responses).map(Self.findingJSON),
-            "partitions": partitions,
-            "hasUnlistedPartitions": problems.contains(where: \.hasUnlistedEntries),
+            "health": HealthVerdict(findings).rawValue, "problems": problems.map(Self.findingJSON),
+            "recordLosses": partitions,
+            "hasUnlistedRecordLosses": losses.contains { $0.broker != nil },
         ])
+    }
+
+    private static func findings(of outcome: ClusterProbe.Outcome) throws(ClientError)
+        -> [HealthFinding]
+    {
+        switch outcome {
+        case .rejected(let error): throw error
+        case .unreachable(let failures): [failures.noResponseFinding]
+        case .snapshot(let snapshot): HealthReport(snapshot.observations).findings
+        }
     }
 
     func explainRequestedSubject() async throws -> JSONValue {
@@ -231,6 +237,7 @@ extension APICall {
         object([
             "severity": finding.severity.rawValue, "check": finding.check,
             "problem": finding.problem, "evidence": finding.evidence, "remedy": finding.remedy,
+            "remedies": finding.remedies.map(\.json), "deadline": finding.deadline,
         ])
     }
 

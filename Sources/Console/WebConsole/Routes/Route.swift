@@ -70,7 +70,7 @@ struct Route: Sendable {
         addGetRoute("health") { try await $0.describeClusterHealth() }
         addGetRoute("timeline") { try await $0.listTimelineEvents() }
         addGetRoute("doctor") { try await $0.runDoctorChecks() }
-        addGetRoute("set-aside") { try await $0.listSetAsideFindings() }
+        addGetRoute("status") { try await $0.describeStatus() }
         router.addJSONRoute("GET", "explain", .scan) { try await $0.explainRequestedSubject() }
         addGetRoute("broker") { try await $0.describeBroker() }
         addGetRoute("catch-up") { try await $0.listOutOfSyncReplicas() }

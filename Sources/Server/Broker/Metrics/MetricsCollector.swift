@@ -19,9 +19,9 @@ package final class MetricsCollector {
     static let shardTimeout = Duration.seconds(1)
     /// The labels whose values contain no name that a client has chosen. A page without names has only these labels.
     private static let labelsWithoutNames: Set = [
-        "acktype", "address", "clientId", "clusterId", "current_state", "dir", "direction",
+        "acktype", "address", "check", "clientId", "clusterId", "current_state", "dir", "direction",
         "directory", "fetcherType", "id", "limit", "listener", "logDirectory", "protocol", "reason",
-        "request", "state", "status", "threadNum", "version",
+        "request", "state", "status", "subject", "threadNum", "version",
     ]
 
     private let node: Node
@@ -31,6 +31,7 @@ package final class MetricsCollector {
     private let loop: any EventLoop
     private let partitionEnds: PartitionEndClient
     private let diskSpace: DiskSpaceSeries
+    private let health: HealthSeries
     private var derived: DerivedSeries
     /// The shards that have not returned their snapshot. They receive no further request until they do.
     private var busyShards: Set<Int> = []
@@ -48,6 +49,7 @@ package final class MetricsCollector {
         self.loop = loop
         partitionEnds = PartitionEndClient(node: node, shards: shards, on: loop)
         diskSpace = DiskSpaceSeries(node: node, directories: storage.directories, on: loop)
+        health = HealthSeries(node: node, shards: shards, storage: storage, on: loop)
         derived = DerivedSeries(startedAt: loop.clock)
     }
 
@@ -58,8 +60,12 @@ package final class MetricsCollector {
         guard waiting.count == 1 else { return }
         let began = loop.clock
         diskSpace.refresh()
+        let parts = ResultCollector<[MetricSample]>(count: 2) { [self] in
+            finish($0.flatMap(\.self), began: began)
+        }
+        health.collect(timeout: Self.shardTimeout) { parts.record(0, $0) }
         takeSnapshots { [self] snapshots in
-            buildSeries(from: snapshots) { [self] samples in finish(samples, began: began) }
+            buildSeries(from: snapshots) { parts.record(1, $0) }
         }
     }
 

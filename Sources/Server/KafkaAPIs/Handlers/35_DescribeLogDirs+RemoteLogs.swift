@@ -69,7 +69,7 @@ extension DescribeLogDirsHandler {
         return response
     }
 
-    private static func remoteLogs(of topics: Set<Identifier>, in shard: Shard) -> [JSONValue] {
+    static func remoteLogs(of topics: Set<Identifier>, in shard: Shard) -> [JSONValue] {
         let now = shard.context.loop.wallTime
         let selected = shard.replicaManager.partitions.values.filter {
             topics.isEmpty || topics.contains($0.name.topic)
@@ -101,7 +101,7 @@ extension DescribeLogDirsHandler {
                 "isMetadataLoaded": status.isMetadataLoaded, "localSize": partition.log.size,
                 "remoteSize": status.remoteBytes, "remoteSegments": status.remoteSegments,
                 "uploadLagBytes": status.copyLagBytes, "uploadLagSegments": status.copyLagSegments,
-                "errors": errors,
+                "uploadStallMs": status.copyStall?.inMilliseconds, "errors": errors,
             ]
         }
     }

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Configuration
+internal import Health
 internal import LogManager
 internal import LogStorage
 internal import Metadata
@@ -18,18 +19,16 @@ internal import WireMessages
 /// - v4: returns the total and usable bytes of each directory (KIP-827).
 /// - v5: returns whether a directory is cordoned (KIP-1066).
 ///
-/// A request with a private tagged field instead receives the summary of the set-aside records (decision 0145), the
-/// status of the tiered partitions or the remote sizes of deleted topics (decision 0265).
+/// A request with a private tagged field instead receives the node's observations for the health model (decision
+/// 0360), the status of the tiered partitions or the remote sizes of deleted topics (decision 0265).
 enum DescribeLogDirsHandler {
     typealias Directory = DescribeLogDirsResponse.DescribeLogDirsResult
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeLogDirsRequest = try scope.request()
         let (context, shard) = (scope.context, scope.shard)
-        if request.unknownTaggedFields.contains(where: { $0.tag == SetAsideRegistry.tag }) {
-            var response = DescribeLogDirsResponse()
-            response.unknownTaggedFields = [shard.context.node.setAside.summaryField]
-            return context.respond(response)
+        if request.unknownTaggedFields.contains(where: { $0.tag == NodeObservations.tag }) {
+            return describeHealth(scope)
         }
         if let field = request.unknownTaggedFields.first(where: { $0.tag == remoteLogsTag }) {
             return describeRemoteLogs(of: field.data, scope)

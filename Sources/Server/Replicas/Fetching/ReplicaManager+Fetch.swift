@@ -26,7 +26,12 @@ extension ReplicaManager {
             result.caughtUpState = partition.caughtUpState(
                 after: result, to: part.target, of: reader)
             if !result.records.isEmpty { isEmpty = false }
-            if result.isFailure { context.metrics.fetchFailed(topic: partition.name.topic) }
+            if result.isFailure {
+                context.metrics.fetchFailed(topic: partition.name.topic)
+                if !reader.isFollower {
+                    partition.readFailed(result.error, at: part.target.fetchOffset)
+                }
+            }
             remainingBytes -= result.recordBytes
             results.append((part.index, result))
         }

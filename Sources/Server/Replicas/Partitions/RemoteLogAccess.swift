@@ -129,6 +129,8 @@ package struct RemoteLogStatus: Hashable, Sendable {
     /// The size and the number of the sealed segments that are not uploaded yet.
     package var copyLagBytes: Int64 = 0
     package var copyLagSegments = 0
+    /// The time since the upload in progress completed its latest step, or nil if no upload is in progress.
+    package var copyStall: Duration?
     /// The latest failure of each kind of operation. The next success clears it.
     package var copyFailure: RemoteLogFailure?
     package var readFailure: RemoteLogFailure?

@@ -45,6 +45,7 @@ package final class RecordAppender {
                 part, acknowledgement: batch.acknowledgement, version: batch.version)
             {
             case .rejected(let outcome):
+                partition.writeFailed(outcome)
                 context.metrics.produceFailed(topic: partition.name.topic)
                 let error = replicaManager.maskingSequenceError(outcome, of: partition)
                 outcomes.append((part.index, rejectionOutcome(error, to: part)))

@@ -1,16 +1,12 @@
-internal import Bytes
 public import Configuration
 public import LogStorage
 public import Ports
 public import Model
 internal import Synchronization
 public import Telemetry
-public import Wire
 
 /// The node's current view of its set-aside entries, without the logs of deleted topics. Any thread can use it.
 public final class SetAsideRegistry: Sendable {
-    /// The private tagged field that carries the summary in DescribeLogDirs (decision 0145).
-    public static let tag: UInt32 = 0x4d4c + 20
     /// The maximum number of entries that the summary names.
     private static let maxExamples = 5
 
@@ -106,13 +102,13 @@ public final class SetAsideRegistry: Sendable {
             .sorted { $0.entry.id < $1.entry.id }
     }
 
-    /// Encodes the summary for a DescribeLogDirs response. The field has one line of text for each impact that has
+    /// The summary for the health model (decision 0145). The summary has one line of text for each impact that has
     /// entries: the impact, the number of entries, their bytes and a description of the oldest entries, separated by
     /// tabs. Lines with the impacts `missing` and `corrupt` describe the records that have not been repaired. The
     /// descriptions are separated by a comma and a space, and each description starts with its partition and a space.
     /// A line with the impact `unconfirmed` reports that the deletion hold covers this broker. Its count is the number
     /// of log directories whose entries may be incomplete, because a scan is pending.
-    public var summaryField: RawTaggedField {
+    public var summary: String {
         // This value is read first, so that a scan which ends meanwhile cannot make an incomplete list look complete.
         let pendingScans = scannedChanges.withLock { $0.values.count { $0 < changeCount } }
         var lines = SetAsideImpact.allCases.compactMap { impact -> String? in
@@ -132,7 +128,7 @@ public final class SetAsideRegistry: Sendable {
             lines.append("\(impact)\t\(descriptions.count)\t0\t\(examples)")
         }
         if isDeletionHeld == true { lines.append("unconfirmed\t\(pendingScans)\t0\t") }
-        return RawTaggedField(tag: Self.tag, data: SharedBytes(utf8: lines.joined(separator: "\n")))
+        return lines.joined(separator: "\n")
     }
 }
 

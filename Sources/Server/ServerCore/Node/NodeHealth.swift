@@ -1,7 +1,9 @@
+package import Health
 public import Model
 internal import Synchronization
 
-/// The conditions that `/ready` and `/live` report besides the broker state. Usable from any thread.
+/// The conditions that `/ready` and `/live` report besides the broker state, and the node's observations for the health
+/// model. Usable from any thread.
 public final class NodeHealth: Sendable {
     /// How long an event loop may be blocked before the node is not ready.
     static let readyLoopDelayMax = Duration.seconds(10)
@@ -33,7 +35,17 @@ public final class NodeHealth: Sendable {
         var unusableLogs: [Int: [String]] = [:]
     }
 
+    private struct DiskUsage {
+        var (bytes, inodes) = (CapacityHistory(), CapacityHistory())
+        var isBeingMeasured = false
+    }
+
+    /// The maximum number of unusable logs that `servingProblem` names.
+    private static let unusableLogExamplesMax = 3
+
     private let state: Mutex<State>
+    private let disks = Mutex<[String: DiskUsage]>([:])
+    private let requestFailures = Mutex(RequestFailureTracker())
 
     init(dataLoopCount: Int) {
         state = Mutex(State(dataLoopsRan: Array(repeating: nil, count: dataLoopCount)))
@@ -82,6 +94,15 @@ public final class NodeHealth: Sendable {
         return "the disk of \(path) is stalled: a sync exceeds log.flush.stall.ms"
     }
 
+    /// Returns why the node cannot serve all or some of its partitions at the moment, or nil.
+    package func servingProblem(at now: Instant) -> String? {
+        if let problem = readinessProblem(at: now) { return problem }
+        let unusable = unusableLogs
+        guard !unusable.isEmpty else { return nil }
+        return "it has no usable log for \(unusable.count) of the partitions that it leads: "
+            + unusable.prefix(Self.unusableLogExamplesMax).joined(separator: "; ")
+    }
+
     /// Returns why the node needs a restart, or nil.
     public func livenessProblem(at now: Instant) -> String? {
         blockedLoop(longerThan: Self.liveLoopDelayMax, at: now)
@@ -105,5 +126,46 @@ public final class NodeHealth: Sendable {
         let runs = state.withLock { $0.dataLoopsRan + [$0.metadataLoopRan] }
         guard let oldest = runs.compactMap({ $0 }).min(), now - oldest > limit else { return nil }
         return "an event loop has been blocked for \((now - oldest).components.seconds) s"
+    }
+}
+
+// MARK: - Observations for the health model
+
+extension NodeHealth {
+    /// Gives `body` exclusive access to the record of the writes and reads that keep failing.
+    package func withRequestFailures<Result: Sendable>(
+        _ body: (inout RequestFailureTracker) -> Result
+    ) -> Result {
+        requestFailures.withLock { body(&$0) }
+    }
+
+    /// Records that a measurement of a directory is pending. Returns false if another measurement is already pending.
+    package func beginMeasurement(of path: String) -> Bool {
+        disks.withLock { disks in
+            defer { disks[path, default: DiskUsage()].isBeingMeasured = true }
+            return disks[path]?.isBeingMeasured != true
+        }
+    }
+
+    /// Records the result of a measurement. An amount is nil if it could not be measured.
+    package func endMeasurement(
+        of path: String, bytes: (total: Int64, free: Int64)?, inodes: (total: Int64, free: Int64)?,
+        at now: Instant
+    ) {
+        disks.withLock { disks in
+            var usage = disks.removeValue(forKey: path) ?? DiskUsage()
+            usage.isBeingMeasured = false
+            if let bytes { usage.bytes.record(total: bytes.total, free: bytes.free, at: now) }
+            if let inodes { usage.inodes.record(total: inodes.total, free: inodes.free, at: now) }
+            disks[path] = usage
+        }
+    }
+
+    /// Returns the latest measurements of a directory. The caller adds the directory's state.
+    package func directory(at path: String, now: Instant) -> DirectoryObservation {
+        let usage = disks.withLock { $0[path] }
+        return DirectoryObservation(
+            path: path, state: .online, bytes: usage?.bytes.capacity(at: now),
+            inodes: usage?.inodes.capacity(at: now))
     }
 }

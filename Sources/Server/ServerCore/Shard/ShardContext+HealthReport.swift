@@ -7,8 +7,6 @@ public import WireMessages
 extension ShardContext {
     /// The lowest age at which metadata counts as stale. A controller failover takes less time.
     private static let staleMetadataAgeMin = Duration.seconds(5)
-    /// The maximum number of unusable logs that the report names.
-    private static let unusableLogExamplesMax = 3
 
     /// This node's report of its own health, for the DescribeCluster response.
     public var healthReport: BrokerHealthReport {
@@ -20,15 +18,10 @@ extension ShardContext {
         for broker in image.allBrokers {
             digest &+= UInt64(truncatingIfNeeded: broker.epoch.rawValue)
         }
-        let unusable = node.health.unusableLogs
-        let logProblem =
-            "it has no usable log for \(unusable.count) of the partitions that it leads: "
-            + unusable.prefix(Self.unusableLogExamplesMax).joined(separator: "; ")
         return BrokerHealthReport(
             brokerID: nodeID, metadataAge: age, isMetadataStale: age.map { $0 > ageMax } ?? true,
             metadataOffset: image.position.lastOffset, metadataDigest: digest,
-            problem: node.health.readinessProblem(at: loop.now)
-                ?? (unusable.isEmpty ? nil : logProblem),
-            unusableLogCount: unusable.count)
+            problem: node.health.servingProblem(at: loop.now),
+            unusableLogCount: node.health.unusableLogs.count)
     }
 }

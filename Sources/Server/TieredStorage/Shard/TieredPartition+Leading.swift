@@ -35,10 +35,12 @@ extension TieredPartition {
     /// Runs `operation` when `queue` has a free slot and the bucket is confirmed to belong to this cluster. The
     /// operation is skipped if the replica is no longer the leader by then. `completion` runs in every case.
     private func enqueue(
-        in queue: OperationQueue, completion: @escaping (RemoteLogFailure?) -> Void,
+        in queue: OperationQueue, dequeued: @escaping () -> Void = {},
+        completion: @escaping (RemoteLogFailure?) -> Void,
         _ operation: @escaping (@escaping (RemoteLogFailure?) -> Void) -> Void
     ) {
         queue.enqueue { [self] done in
+            dequeued()
             let end = { (failure: RemoteLogFailure?) in
                 done()
                 completion(failure)
@@ -77,7 +79,7 @@ extension TieredPartition {
             return copyEnded(RemoteLogFailure(.localLog, "\(error)"))
         }
         copying.isRunning = true
-        enqueue(in: manager.copies, completion: copyEnded) { [self] end in
+        enqueue(in: manager.copies, dequeued: copyProgressed, completion: copyEnded) { [self] end in
             do throws(LogError) {
                 try startCopy(then: end)
             } catch {
@@ -104,7 +106,9 @@ extension TieredPartition {
         let isWanted = { [self] in isCurrent && partition.settings.tiering?.isCopyDisabled == false
         }
         metrics.count(MetricCatalog.remoteCopyRequests)
-        SegmentCopy(metadata, from: source, of: partition, service: service, isWanted: isWanted) {
+        let copy = SegmentCopy(
+            metadata, from: source, of: partition, service: service, isWanted: isWanted
+        ) {
             [self] failure in
             if service.metadata[partition.key]?.state(of: metadata.id) == .copyFinished {
                 metrics.count(MetricCatalog.remoteCopyBytes, segment.size)
@@ -116,8 +120,12 @@ extension TieredPartition {
                     ])
             }
             end(failure)
-        }.start()
+        }
+        copy.progressed = copyProgressed
+        copy.start()
     }
+
+    private func copyProgressed() { copying.progressTime = context.loop.now }
 
     private func copyEnded(_ failure: RemoteLogFailure?) {
         if failure != nil { metrics.count(MetricCatalog.remoteCopyErrors) }
@@ -272,6 +280,7 @@ extension TieredPartition {
         }
         status.copyLagBytes = awaiting.reduce(0) { $0 + $1.size }
         status.copyLagSegments = awaiting.count
+        status.copyStall = copying.progressTime.map { context.loop.now - $0 }
         status.copyFailure = metadataLoss ?? loading.failure ?? copying.failure
         status.readFailure = readFailure
         status.deleteFailure = deleting.failure ?? recordingLogStart.failure

@@ -20,6 +20,8 @@ final class TieredPartition {
         var failureCount = 0
         /// The earliest time at which the failed operation may be retried.
         var retryTime = Instant.zero
+        /// The time at which the running operation left its queue or completed its latest step.
+        var progressTime: Instant?
 
         func mayStart(at now: Instant) -> Bool { !isRunning && now >= retryTime }
     }

@@ -26,6 +26,8 @@ final class SegmentCopy {
     private let service: RemoteLogService
     private let isWanted: () -> Bool
     private let completion: (RemoteLogFailure?) -> Void
+    /// Called after each step of the verification, and while the copy waits for its quota.
+    var progressed: () -> Void = {}
     private var context: ShardContext { partition.context }
     private var name: RemotePartitionName {
         RemotePartitionName(topic: partition.name.topic, key: partition.key)
@@ -78,6 +80,7 @@ final class SegmentCopy {
 
     /// Waits for the copy quota. A change of the quota or of the leader ends the wait early.
     private func wait(until time: Instant, atRate rate: Int, _ progress: SegmentVerification) {
+        progressed()
         guard time > context.loop.now, isWanted(),
             context.brokerSettings.int(Self.quotaSetting) == rate
         else { return verify(progress) }

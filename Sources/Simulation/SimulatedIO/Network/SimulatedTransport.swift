@@ -56,6 +56,7 @@ public final class SimulatedTransport: Transport, @unchecked Sendable {
 
     private final class SimulatedTLSContext: TLSContext {
         var subject: String? { nil }
+        var expiresAt: Timestamp? { nil }
 
         func reload(
             _ settings: TLSSettings, validateOnly: Bool,

@@ -1,5 +1,6 @@
 internal import Broker
 internal import Configuration
+internal import Health
 internal import InternalRecords
 internal import LogStorage
 public import Metadata
@@ -190,6 +191,18 @@ public final class SimulatedNode: @unchecked Sendable {
     func run(_ work: @escaping @Sendable (BrokerServer) -> Void) {
         guard isRunning, let (server, loops) = servers.last else { return }
         loops[0].post { work(server) }
+    }
+
+    /// Runs `work` at once on behalf of the metadata loop, if the node is running. `work` must change nothing.
+    func runOnMetadataLoop(_ work: (BrokerServer) -> Void) {
+        guard isRunning, let (server, loops) = servers.last else { return }
+        _ = time.run(as: loops[Self.dataLoops]) { work(server) }
+    }
+
+    /// Returns the node's view of the cluster for the health model, or nil if the node is not running.
+    func observeHealth() -> ClusterObservations? {
+        guard isRunning else { return nil }
+        return servers.last?.server.observeHealth { loop, work in _ = time.run(as: loop, work) }
     }
 
     /// Releases the resources of all incarnations at the end of the simulation.

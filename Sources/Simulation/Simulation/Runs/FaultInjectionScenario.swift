@@ -204,8 +204,9 @@ public final class FaultInjectionScenario {
                 IsolatedLeaderCheck(of: workloads[0], on: cluster).run(
                     checksReads: !features.fetchesFromFollowers)
             }
+            let oracle = HealthOracle(watching: Array(workloads[..<2]), on: cluster)
             injectFaults()
-            recover()
+            recover(oracle)
         }
         if cluster.time.hasExceededEventLimit {
             cluster.checker.report(
@@ -279,7 +280,7 @@ public final class FaultInjectionScenario {
             leadership, acknowledged: workload.history.end(of: topicPartition))
     }
 
-    private func recover() {
+    private func recover(_ oracle: HealthOracle) {
         var lastStart = Instant.zero
         let serves = cluster.time.advance(atMost: Self.recoveryTimeout) {
             // Restart nodes that a delayed fault has stopped. A node that cannot start logs its error on each attempt.
@@ -306,6 +307,8 @@ public final class FaultInjectionScenario {
         }
         guard expect(settles, "the producers or admin clients did not finish") else { return }
         for workload in workloads { workload.check() }
+        let durable = workloads.filter { !$0.history.isVolatile }.map(\.topic)
+        oracle.checkRecovery { !durable.contains($0.topic) }
     }
 
     /// Advances time until all corrupt replicas are repaired. Returns false if that does not happen in time.

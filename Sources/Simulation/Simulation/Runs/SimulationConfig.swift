@@ -42,6 +42,7 @@ public struct SimulationConfig: Equatable, Sendable {
         case .restores: SwarmScenario(seed: seed, .restores, recordsTimeline: recordsTimeline)
         case .slow: SlowClusterScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .wipedVoters: WipedVotersScenario(seed: seed, recordsTimeline: recordsTimeline)
+        case .health: LastingFaultScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .balancer: BalancerScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .targeted: TargetedFaultScenario(seed: seed, recordsTimeline: recordsTimeline)
         case .tiered: SwarmScenario(seed: seed, .tiered, recordsTimeline: recordsTimeline)

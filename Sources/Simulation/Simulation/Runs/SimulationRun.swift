@@ -23,6 +23,7 @@ extension FaultInjectionScenario: SimulationRun {}
 extension ConsumerGroupScenario: SimulationRun {}
 extension ShareGroupScenario: SimulationRun {}
 extension SlowClusterScenario: SimulationRun {}
+extension LastingFaultScenario: SimulationRun {}
 extension WipedVotersScenario: SimulationRun {}
 extension BalancerScenario: SimulationRun {}
 extension TargetedFaultScenario: SimulationRun {}
@@ -47,6 +48,8 @@ public enum SimulationKind: String, Sendable {
     case slow = "--slow"
     /// The simulation in which a majority of the voters is wiped.
     case wipedVoters = "--wiped"
+    /// The simulation of the health model under lasting faults.
+    case health = "--health"
     case balancer = "--balancer"
     /// The simulation of scripted sequences of faults.
     case targeted = "--targeted"

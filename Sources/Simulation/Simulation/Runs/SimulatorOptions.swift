@@ -35,6 +35,7 @@ public struct SimulatorOptions: Equatable, Sendable {
         --streams    streams groups
         --slow       all disks or all links are slow at once, and the cluster must stay available
         --wiped      a majority of the voters is wiped and formatted again
+        --health     faults last for half a minute, and the health model must report them
         --balancer   self-balancing while brokers join and die and controllers fail over
         --targeted   scripted sequences of faults that random faults rarely produce
         --tiered-targeted  scripted sequences for the known faults of tiered storage

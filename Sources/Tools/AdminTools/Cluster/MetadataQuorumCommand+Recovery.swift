@@ -14,14 +14,15 @@ extension MetadataQuorumCommand {
         }
         let admin = try await host.admin(arguments)
         let brokers = try await BalancerClient.registeredBrokers(admin)
-        let responses = await BrokerSetAsideRecords.fetch(
-            from: brokers.filter { !$0.isFenced }.map(\.id), using: admin)
-        let confirmation = RecoveryConfirmation(responses)
-        for (broker, error) in confirmation.failures {
+        let responses = await concurrently(brokers.filter { !$0.isFenced }.map(\.id).sorted()) {
+            broker throws(ClientError) in try await admin.observeNode(broker)
+        }
+        let confirmation = RecoveryConfirmation(responses.compactMap(\.result.value))
+        for case (let broker, .failure(let error)) in responses {
             host.output.error("Warning: Broker \(broker.rawValue) cannot be examined: \(error)")
         }
         guard let reader = confirmation.examined.min() else {
-            guard confirmation.failures.isEmpty, !responses.isEmpty else {
+            guard responses.allSatisfy({ $0.result.value != nil }), !responses.isEmpty else {
                 throw .failed("Nothing was confirmed, because brokers could not be examined.")
             }
             host.output.line("No running broker is waiting for the confirmation of a recovery.")
@@ -45,12 +46,12 @@ extension MetadataQuorumCommand {
         }
         host.output.line(
             (arguments.has("dry-run") ? "DRY RUN of confirming" : "Confirmed")
-                + " the recovery. These brokers resume deleting records: \(names(confirmation.examined))."
+                + " the recovery. These brokers resume deleting records: \(brokerIDList(confirmation.examined))."
         )
         if !remaining.brokers.isEmpty {
             host.output.line(
                 "These brokers were not examined, and delete no records until you repeat this command "
-                    + "while they run: \(names(remaining.brokers)).")
+                    + "while they run: \(brokerIDList(remaining.brokers)).")
         }
         await admin.close()
     }
@@ -68,9 +69,5 @@ extension MetadataQuorumCommand {
             )
         }
         return DeletionHold(configValue: entry.value)
-    }
-
-    private static func names(_ brokers: Set<BrokerID>) -> String {
-        brokers.sorted().map { "\($0.rawValue)" }.joined(separator: ", ")
     }
 }

@@ -52,7 +52,7 @@ enum DeletedTopicActions {
             // The controller's messages name no flags, because other clients show the messages too.
             let hint =
                 switch error {
-                case .rejected(.topicAlreadyExists, _), .rejected(.invalidTopicException, _):
+                case .rejected(_, let message?) where message.hasSuffix("topic under another name."):
                     " To choose the name, use --as."
                 case .rejected(.policyViolation, let message?)
                 where message.hasSuffix("allow data loss."):

@@ -29,20 +29,13 @@ package enum DoctorCommand: Tool {
             try arguments.checkMutuallyExclusive("config", "command-config")
             report = try await NodeInspector(host: host, path: path).report()
         } else {
-            var client = try host.clientConfiguration(arguments)
-            client.operationTimeout = min(
-                ClusterInspector.operationTimeout, client.operationTimeout)
+            let client = try host.clientConfiguration(arguments)
             let probe = ClusterProbe(client, runtime: try host.runtime(), topics: .none)
-            async let outcome = probe.probeUntilConfirmed()
-            let admin = try await host.diagnosticAdmin(client, arguments)
-            let probed = try await outcome.get()
+            let snapshot = try await host.inspectCluster(
+                client, using: probe, arguments, readsTimestamps: true)
             await probe.close()
-            let examination = ClusterInspector(
-                admin: admin, client: client, runtime: try host.runtime())
-            let snapshot = await examination.snapshot(extending: probed)
-            await admin.close()
             report = DoctorReport(
-                findings: ClusterChecks.findings(snapshot),
+                findings: HealthReport(snapshot.observations).findings,
                 examined: [
                     ("brokers", snapshot.cluster.nodes.count), ("topics", snapshot.topics.count),
                     ("partitions", snapshot.partitions.count),

@@ -150,20 +150,24 @@ struct NodeInspector: Sendable {
                     .error, "directory", "\(directory) cannot be read.", evidence: "\(error)",
                     remedy: "repair the disk, or correct log.dirs"))
         }
-        checkFreeSpace(directory, &found)
+        checkFreeSpace(directory, of: node.nodeID, &found)
     }
 
-    private func checkFreeSpace(_ directory: String, _ found: inout DirectoryCheckResult) {
+    private func checkFreeSpace(
+        _ directory: String, of id: BrokerID, _ found: inout DirectoryCheckResult
+    ) {
         do throws(FileError) {
-            let usable = try host.fileSystem.freeBytes(at: directory)
-            let total = try host.fileSystem.totalBytes(at: directory)
-            let logBytes =
-                ClusterChecks.needsLogSize(usable, of: total) ? try logSize(in: directory) : 0
-            if let finding = ClusterChecks.lowDiskSpaceFinding(
-                usable, of: total, logBytes: Double(logBytes), at: directory, "this node")
-            {
-                found.findings.append(finding)
-            }
+            let bytes = Capacity(
+                total: try host.fileSystem.totalBytes(at: directory),
+                free: try host.fileSystem.freeBytes(at: directory))
+            let inodes = try host.fileSystem.inodeCounts(at: directory)
+            let observed = DirectoryObservation(
+                path: directory, state: .online, bytes: bytes,
+                inodes: inodes.map { Capacity(total: $0.total, free: $0.free) })
+            var node = NodeObservations(id: id, now: SystemClock.wall())
+            node.directories = [observed]
+            if observed.needsLogSize { node.logBytes = try logSize(in: directory) }
+            found.findings += node.diskFindings()
         } catch {
             found.findings.append(
                 HealthFinding(
@@ -294,13 +298,18 @@ struct NodeInspector: Sendable {
         }
     }
 
-    /// Reports TLS listeners whose keys or certificates cannot be loaded.
+    /// Reports TLS listeners whose keys or certificates cannot be loaded, or expire soon.
     func checkCertificates(of node: NodeConfiguration) -> [HealthFinding] {
         node.securityProtocols.filter(\.value.isEncrypted).keys.sorted().compactMap { listener in
             let problem: any Error
             do {
-                _ = try LinuxTransport().makeTLSContext(try node.readTLS(of: listener).get())
-                return nil
+                let context = try LinuxTransport().makeTLSContext(
+                    try node.readTLS(of: listener).get())
+                var observed = NodeObservations(id: node.nodeID, now: SystemClock.wall())
+                if let expiry = context.expiresAt {
+                    observed.certificates = [.init(listener: listener, expiresAt: expiry)]
+                }
+                return observed.certificateFindings.first
             } catch {
                 problem = error
             }

@@ -31,18 +31,18 @@ package enum StatusCommand: Tool {
     ) async throws(ToolFailure) -> Int32 {
         let seconds = try arguments.number("watch", in: 1...86_400) ?? defaultIntervalSeconds
         let client = try host.clientConfiguration(arguments)
-        let probe = ClusterProbe(client, runtime: try host.runtime(), topics: .all)
+        let probe = ClusterProbe(client, runtime: try host.runtime(), topics: .none)
         let isJSON = arguments.has("json")
         guard arguments.has("watch") else {
-            async let outcome = probe.probeUntilConfirmed()
-            try await host.diagnosticAdmin(client, arguments).close()
-            let report = await report(on: try await outcome.get(), probe)
+            let snapshot = try await host.inspectCluster(client, using: probe, arguments)
+            let report = await report(on: snapshot, probe)
             for line in isJSON ? [report.json.rendered] : report.lines { host.output.line(line) }
             await probe.close()
-            return report.health.exitCode
+            return report.health.verdict.exitCode
         }
+        let inspector = ClusterInspector(client: client, runtime: try host.runtime())
         repeat {
-            let lines = try await refresh(probe, isJSON: isJSON)
+            let lines = try await refresh(inspector, probe, isJSON: isJSON)
             var text = lines.map { $0 + "\n" }.joined()
             if !isJSON {
                 let screen =
@@ -57,11 +57,11 @@ package enum StatusCommand: Tool {
 
     /// Returns the output of one `--watch` refresh. An unreachable cluster does not end the command.
     private static func refresh(
-        _ probe: ClusterProbe, isJSON: Bool
+        _ inspector: ClusterInspector, _ probe: ClusterProbe, isJSON: Bool
     ) async throws(ToolFailure) -> [String] {
-        let outcome = await probe.probeUntilConfirmed()
+        let outcome = await inspector.inspect(using: probe)
         if case .unreachable(let failures) = outcome {
-            let finding = ClusterChecks.noResponseFinding(failures)
+            let finding = failures.noResponseFinding
             let json: JSONValue = ["health": "unreachable", "problems": [finding.json]]
             return isJSON ? [json.rendered] : finding.lines
         }
@@ -72,13 +72,6 @@ package enum StatusCommand: Tool {
     private static func report(on snapshot: ClusterSnapshot, _ probe: ClusterProbe) async
         -> StatusReport
     {
-        var snapshot = snapshot
-        for node in snapshot.reachableBrokers {
-            let result = await probe.request(to: node.address) { admin throws(ClientError) in
-                try await admin.describeSetAsideRecords(of: node.id)
-            }
-            snapshot.setAsideRecords.append(BrokerSetAsideRecords(broker: node.id, result: result))
-        }
         let drained = await drainedBrokers(snapshot, probe)
         return StatusReport(
             snapshot: snapshot, groups: await GroupLags.fetch(snapshot, using: probe),

@@ -11,28 +11,44 @@ extension StatusReport {
     /// The cluster status report as lines of text.
     var lines: [String] {
         let sections = [
-            ["Cluster \(snapshot.cluster.clusterID): \(health.rawValue)", quorumLine]
-                + (snapshot.metadataSummary.map { [$0] } ?? []),
-            problems.prefix(Self.rowsMax).flatMap(\.lines), nodeLines, partitionLines, groupLines,
-            notes.prefix(Self.rowsMax).flatMap(\.lines),
+            ["Cluster \(snapshot.cluster.clusterID): \(health.verdict.rawValue)", quorumLine]
+                + [snapshot.metadataSummary, toleranceLine].compactMap { $0 },
+            Self.lines(of: health.problems), nodeLines, partitionLines, groupLines,
+            Self.lines(of: notes.filter { $0.isOf(.setAside) }),
         ]
         return Array(sections.filter { !$0.isEmpty }.joined(separator: [""])).map(
             TextFormatting.printable)
     }
 
+    private static func lines(of findings: [HealthFinding]) -> [String] {
+        let rest = findings.count - rowsMax
+        return findings.prefix(rowsMax).flatMap(\.lines)
+            + (rest > 0 ? ["... and \(rest) more (see martlet doctor)"] : [])
+    }
+
+    private var toleranceLine: String? {
+        let parts = [
+            health.quorumTolerance.map { "\($0) for the quorum" },
+            health.partitionTolerance.map {
+                "\($0.writes) for writes to every partition, \($0.records) for committed records"
+            },
+        ].compactMap { $0 }
+        return parts.isEmpty ? nil : "Further failures tolerated: " + parts.joined(separator: ", ")
+    }
+
     private var quorumLine: String {
-        guard let quorum else {
+        guard let quorum = observed.activeQuorum else {
             guard !snapshot.isQuorumLost, case .failure(let error) = snapshot.quorum else {
                 return "Quorum: no leader; the leaders and replicas below are stale"
             }
             return "Quorum: unknown (\(error.description))"
         }
         let count = quorum.voters.count
-        let disagrees = problems.contains {
-            ["quorum-disagreement", "metadata-divergence"].contains($0.check)
+        let disagrees = health.problems.contains {
+            $0.isOf(.quorumDisagreement, .metadataDivergence)
         }
-        let active = nodes.count { $0.quorumRole == "leader" || $0.quorumRole == "follower" }
-        return "Quorum: leader \(quorum.leaderID.rawValue), epoch \(quorum.leaderEpoch.rawValue), "
+        let active = count - observed.inactiveVoters.count
+        return "Quorum: leader \(quorum.leader.rawValue), epoch \(quorum.epoch.rawValue), "
             + "\(active) of \(count) voters active" + (disagrees ? ", but the nodes disagree" : "")
     }
 
@@ -111,22 +127,30 @@ extension StatusReport {
     /// The cluster status report as a JSON object.
     var json: JSONValue {
         [
-            "clusterId": snapshot.cluster.clusterID, "health": health.rawValue,
+            "clusterId": snapshot.cluster.clusterID, "health": health.verdict.rawValue,
             "quorum": quorumJSON, "metadataAgeMs": snapshot.metadataAge?.inMilliseconds,
             "nodes": nodes.map(Self.json(of:)), "partitionCount": snapshot.partitions.count,
             "underReplicatedPartitions": partitions.map(Self.json(of:)),
             "groupCount": groups.groups.count, "laggingGroups": laggingGroups.map(Self.json(of:)),
-            "groupErrors": groups.errors, "problems": problems.map(\.json),
-            "notes": notes.map(\.json),
+            "groupErrors": groups.errors, "problems": health.problems.map(\.json),
+            "notes": notes.map(\.json), "toleratedFailures": toleranceJSON,
+        ]
+    }
+
+    private var toleranceJSON: JSONValue {
+        [
+            "quorum": health.quorumTolerance, "writes": health.partitionTolerance?.writes,
+            "records": health.partitionTolerance?.records,
         ]
     }
 
     private var quorumJSON: JSONValue {
+        let quorum = observed.activeQuorum
         let state = snapshot.isQuorumLost ? "no-leader" : quorum == nil ? "unknown" : "available"
-        let absent: [BrokerID]? = quorum == nil ? nil : snapshot.inactiveVoters
+        let absent: [BrokerID]? = quorum == nil ? nil : observed.absentVoters
         return [
-            "state": state, "leaderId": quorum?.leaderID,
-            "leaderEpoch": quorum?.leaderEpoch.rawValue, "voters": quorum?.voters.map(\.id),
+            "state": state, "leaderId": quorum?.leader,
+            "leaderEpoch": quorum?.epoch.rawValue, "voters": quorum?.voters.map(\.id),
             "absentVoters": absent,
         ]
     }

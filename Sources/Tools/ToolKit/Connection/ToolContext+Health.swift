@@ -1,5 +1,5 @@
 package import ClientRuntime
-internal import Diagnostics
+package import Diagnostics
 
 extension ToolContext {
     /// The maximum delay before the health monitor starts; it starts earlier if the tool connects. The delay lets a
@@ -37,6 +37,17 @@ extension ToolContext {
                 ? Self.bootstrapTimeout : Self.diagnosticConnectTimeout)
     }
 
+    /// Observes the whole cluster for the health model. If no server is reachable, the error names a remedy.
+    package func inspectCluster(
+        _ configuration: ClientConfiguration, using probe: ClusterProbe, _ arguments: Arguments,
+        readsTimestamps: Bool = false
+    ) async throws(ToolFailure) -> ClusterSnapshot {
+        let inspector = ClusterInspector(client: configuration, runtime: try runtime())
+        async let outcome = inspector.inspect(using: probe, readsTimestamps: readsTimestamps)
+        try await diagnosticAdmin(configuration, arguments).close()
+        return try await outcome.get()
+    }
+
     /// Returns a connected admin client. If no server is reachable within `limit`, the error names a remedy.
     package func connect(
         _ configuration: ClientConfiguration, within limit: Duration
@@ -46,7 +57,7 @@ extension ToolContext {
             try await admin.waitUntilReachable(within: min(limit, configuration.operationTimeout))
         } catch {
             guard error.isRetriable else { throw ToolFailure(error) }
-            let remedy = ClusterChecks.remedyForUnreachableServers(after: [error])
+            let remedy = Remedy.forUnreachableServers(after: [error])
             throw .failed("\(error.description). To fix this, \(remedy).")
         }
         return admin

@@ -10,7 +10,7 @@ extension ClusterProbe.Outcome {
         case .rejected(let error): throw ToolFailure(error)
         case .unreachable(let failures):
             throw .failed(
-                ClusterChecks.noResponseFinding(failures).lines.joined(separator: "\n"))
+                failures.noResponseFinding.lines.joined(separator: "\n"))
         }
     }
 }

@@ -1,14 +1,5 @@
 package import Diagnostics
-package import TextFormats
-
-extension HealthFinding {
-    package var json: JSONValue {
-        [
-            "severity": severity.rawValue, "check": check, "what": problem, "evidence": evidence,
-            "remedy": remedy,
-        ]
-    }
-}
+internal import TextFormats
 
 /// The findings of one `martlet doctor` run, with a summary of the examined resources.
 package struct DoctorReport: Sendable {
@@ -25,36 +16,13 @@ package struct DoctorReport: Sendable {
         self.examined = examined
     }
 
-    /// Maps a health check's identifier to the less severe checks whose findings can be the root cause of its findings.
-    private static let milderCauses = ["below-min-isr": ["under-replicated"]]
-
-    /// The findings by descending severity, except that a cause always precedes its consequence. Findings of
-    /// equal severity keep their order.
-    private var sorted: [HealthFinding] {
-        var rest = HealthFinding.Severity.allCases.reversed().flatMap { severity in
-            findings.filter { $0.severity == severity }
-        }
-        var ordered: [HealthFinding] = []
-        while let next = rest.first {
-            let causes = Self.milderCauses[next.check] ?? []
-            ordered.append(rest.remove(at: rest.firstIndex { causes.contains($0.check) } ?? 0))
-        }
-        return ordered
-    }
+    private var sorted: [HealthFinding] { findings.mostSevereFirst }
 
     private func count(_ severity: HealthFinding.Severity) -> Int {
         findings.filter { $0.severity == severity }.count
     }
 
-    /// The exit code of `doctor`: 0 if healthy, 2 for warnings and 3 for errors. Exit code 1 means that the tool could
-    /// not run its checks.
-    package var exitCode: Int32 {
-        switch findings.map(\.severity).max() {
-        case nil, .note: ExitCode.success
-        case .warning: 2
-        case .error: 3
-        }
-    }
+    package var exitCode: Int32 { HealthVerdict(findings).exitCode }
 
     /// The report as human-readable text.
     package var lines: [String] {

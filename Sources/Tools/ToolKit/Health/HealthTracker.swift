@@ -40,11 +40,9 @@ struct HealthTracker: Sendable {
         for finding in fresh.prefix(Self.findingsMax) where reported.count < Self.reportedMax {
             reported.insert(finding.problem)
             // The command continues, so the finding is a warning here.
-            lines +=
-                HealthFinding(
-                    .warning, finding.check, finding.problem, evidence: finding.evidence,
-                    remedy: finding.remedy
-                ).lines
+            var warning = finding
+            warning.severity = .warning
+            lines += warning.lines
         }
         return lines
     }

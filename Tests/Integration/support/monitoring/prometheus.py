@@ -135,7 +135,7 @@ class PrometheusTestCase(MetricsTestCase):
 
     def expect_alerts(self, *names):
         # The disk and the load of the test machine may cause these.
-        query = 'ALERTS{alertstate="firing", alertname!~"MartletDiskNearlyFull|MartletEventLoopsBusy"}'
+        query = 'ALERTS{alertstate="firing", alertname!="MartletEventLoopsBusy", check!="disk-space"}'
         self.eventually(
             lambda: self.assertEqual(
                 {each["metric"]["alertname"] for each in self.query(query)}, {f"Martlet{name}" for name in names}

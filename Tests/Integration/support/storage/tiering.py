@@ -276,7 +276,9 @@ class TieredTestCase(unittest.TestCase):
     def assert_doctor_reports(self, check, pattern):
         """Waits until `martlet doctor` has a finding with this identifier whose text matches the pattern."""
         eventually(
-            lambda: any(re.search(pattern, " ".join(each.values())) for each in self.cluster.findings(check)),
+            lambda: any(
+                re.search(pattern, "{what} {evidence} {remedy}".format(**each)) for each in self.cluster.findings(check)
+            ),
             lambda: f"{check} with {pattern} in\n{self.cluster.tool('doctor', check=False).stdout}",
         )
 

@@ -81,12 +81,13 @@ actor BrokerMonitor {
             }
         }
         observations.unusableLogCount = reports.reduce(0) { $0 + $1.unusableLogCount }
-        observations.hasDivergedMetadata = reports.contains { first in
-            reports.contains {
-                $0.metadataOffset == first.metadataOffset
-                    && $0.metadataDigest != first.metadataDigest
-            }
+        let servers = reports.map { report in
+            var server = ServerObservation(address: "", clusterID: topology.clusterID)
+            server.metadata = (report.brokerID, report.metadataOffset, report.metadataDigest)
+            return server
         }
+        observations.hasDivergedMetadata =
+            ClusterObservations.metadataDivergence(among: servers) != nil
         // The console reuses an unchanged topology, so take the metadata age from the latest health report of the
         // broker that supplied the topology.
         if let source = topology.source {

@@ -6,6 +6,7 @@ import { poll } from '../../core/resource.js';
 import { codeBlock } from '../../ui/code.js';
 import { button, card, pageHeader, properties, statisticsRow } from '../../ui/layout.js';
 import { badge, emptyState, notice, SEVERITY_TONES, tag, whenLoaded } from '../../ui/status.js';
+import { remedyText } from './status.js';
 
 export default function doctorPage() {
   // The checks send many requests, so they run only on demand.
@@ -57,7 +58,7 @@ function findingCards(findings) {
       h('h2', finding.problem),
       properties([
         ['Evidence', finding.evidence],
-        ['What to do', finding.remedy],
+        ['What to do', finding.remedies.map((remedy) => h('p', remedyText(remedy)))],
       ]),
     ),
   );

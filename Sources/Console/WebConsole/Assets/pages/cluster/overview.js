@@ -17,21 +17,21 @@ import { backupStatus } from './backup.js';
 import { eventList } from './events.js';
 import { partitionMap } from './map.js';
 import { isHealthy, liveCluster, partitionName } from './model.js';
-import { hasSetAsideRecords, setAsideNotices } from './set-aside.js';
+import { problemNotices, verdictBadge } from './status.js';
 
 export default function overviewPage() {
   const resource = liveCluster();
   return [
     pageHeader({
       title: 'Overview',
-      badges: h('span', { role: 'status' }, resource.data && healthBadge(resource)),
+      badges: h('span', { role: 'status' }, resource.data && verdictBadge(resource.error)),
       description: resource.data && ['Cluster ', h('code', resource.data.clusterId)],
       actions: button('Elect preferred leaders', confirmElection, writes({ symbol: 'crown' })),
     }),
     whenLoaded(resource, (cluster) => {
       const lags = (cluster.totals.underReplicated > 0 && poll('catch-up', {}, 1).data?.replicas) || [];
       return [
-        setAsideNotices(),
+        problemNotices(),
         clusterFigures(cluster),
         partitionMap(cluster, lags),
         h('div.columns', latestEvents(), throughputChart(cluster)),
@@ -44,24 +44,6 @@ export default function overviewPage() {
 
 /** A user who may not describe the cluster cannot see the controller. */
 const lacksController = ({ controllerId, quorumForbidden }) => controllerId === null && !quorumForbidden;
-
-function healthBadge({ data: cluster, error }) {
-  const { brokers, totals, underMinIsr } = cluster;
-  const down = brokers.filter((broker) => broker.state === 'down').length;
-  const faulty = brokers.filter((broker) => broker.state === 'unreachable' || broker.state === 'not-ready').length;
-  const inactiveVoters = cluster.quorum?.inactiveVoters.length ?? 0;
-  if (error) return badge('neutral', 'Health unknown');
-  if (cluster.metadata.hasDiverged) return badge('bad', 'Metadata differs between brokers');
-  if (lacksController(cluster)) return badge('bad', 'No controller responds');
-  if (totals.offline > 0) return badge('bad', `${plural(totals.offline, 'partition')} offline`);
-  if (underMinIsr.size > 0) return badge('bad', `${plural(underMinIsr.size, 'partition')} under min ISR`);
-  if (faulty > 0) return badge('bad', `${plural(faulty, 'broker')} unreachable or not ready`);
-  if (down > 0) return badge('warning', `${plural(down, 'broker')} down`);
-  if (totals.underReplicated > 0) return badge('warning', 'Replicas are catching up');
-  if (hasSetAsideRecords()) return badge('warning', 'Committed records were set aside');
-  if (inactiveVoters > 0) return badge('warning', `${plural(inactiveVoters, 'controller')} down or behind`);
-  return isOutOfDate() ? badge('neutral', 'Health unknown') : badge('good', 'Healthy');
-}
 
 function clusterFigures(cluster) {
   const { brokers, totals, controllerId, quorum, history } = cluster;

@@ -19,7 +19,7 @@ import {
 import { emptyState, stateBadge, tag, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
 import { diagnosis } from '../cluster/doctor.js';
-import { hasUnlistedRecordLoss, recordLossBadge, setAsideNotices } from '../cluster/set-aside.js';
+import { hasUnlistedRecordLoss, recordLossBadge, recordLossNotices } from '../cluster/status.js';
 import { timeline } from '../cluster/timeline.js';
 import { configTable } from '../config-table.js';
 import { openReassignment } from '../reassignments.js';
@@ -56,7 +56,7 @@ export default function topicPage(name) {
         button('Produce', () => openProduce(topic), writes({ symbol: 'play', kind: 'primary' })),
       ],
     }),
-    topic && (recordLossBadge(name) || hasUnlistedRecordLoss()) && setAsideNotices(),
+    topic && (recordLossBadge(name) || hasUnlistedRecordLoss()) && recordLossNotices(),
     topic && remoteErrorNotices(topic.partitions),
     whenLoaded(resource, () =>
       tabs([

@@ -3,7 +3,7 @@
 import { h } from '../../core/dom.js';
 import { count } from '../../core/format.js';
 import { badge } from '../../ui/status.js';
-import { hasUnlistedRecordLoss, recordLossBadge } from '../cluster/set-aside.js';
+import { hasUnlistedRecordLoss, recordLossBadge } from '../cluster/status.js';
 
 /** Returns true for an internal topic. `_schemas` counts as internal, although Kafka does not mark it as such. */
 export const isInternal = ({ name, internal }) => internal || name === '_schemas';

@@ -1,0 +1,2 @@
+// `import Diagnostics` also provides the findings and the observations that `Health` declares.
+@_exported public import Health

@@ -1,0 +1,45 @@
+internal import Bytes
+package import ClientRuntime
+package import Health
+package import Model
+internal import TextFormats
+internal import Wire
+internal import WireMessages
+
+extension Admin {
+    /// Returns a broker's observations of itself. For Apache Kafka, the result contains only the log directories.
+    package func observeNode(_ id: BrokerID) async throws(ClientError) -> NodeObservations {
+        let query = LogDirsQuery(tag: NodeObservations.tag, subjects: [])
+        // A new leader of a tiered partition starts to load its metadata when it receives the first request.
+        let json = try await query.send(to: .node(id), using: self) { json in
+            NodeObservations(json)?.tieredPartitions.contains(where: \.isLoading) != true
+        }
+        guard let json else { return try await observeKafkaBroker(id) }
+        guard let node = NodeObservations(json), node.id == id else {
+            throw .rejected(
+                .unknownServerError,
+                message:
+                    "The response does not contain valid observations of broker \(id.rawValue).")
+        }
+        return node
+    }
+
+    private func observeKafkaBroker(_ id: BrokerID) async throws(ClientError) -> NodeObservations {
+        var node = NodeObservations(id: id, now: await wallTime())
+        node.directories = try await describeLogDirectories(of: id, topics: []).map { directory in
+            var observed = DirectoryObservation(
+                path: directory.path, state: directory.error == .none ? .online : .offline)
+            if let total = directory.totalBytes, let free = directory.usableBytes {
+                observed.bytes = Capacity(total: total, free: free)
+            }
+            return observed
+        }
+        // The response with all replicas is large, so it is requested only if a check needs their sizes.
+        guard node.directories.contains(where: \.needsLogSize) else { return node }
+        for replica in try await describeLogDirectories(of: id).flatMap(\.replicas) {
+            let (sum, overflow) = node.logBytes.addingReportingOverflow(max(0, replica.size))
+            node.logBytes = overflow ? .max : sum
+        }
+        return node
+    }
+}

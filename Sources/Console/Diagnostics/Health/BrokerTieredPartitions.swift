@@ -1,0 +1,62 @@
+package import ClientRuntime
+package import Health
+package import Model
+internal import TextFormats
+
+/// One broker's report of the tiered partitions that it leads.
+package struct BrokerTieredPartitions: Sendable {
+    package let broker: BrokerID
+    /// The partitions. A broker that runs Apache Kafka reports no partitions.
+    package let result: Result<[TieredPartitionStatus], ClientError>
+
+    /// Queries the brokers concurrently, and returns their reports in the order of their IDs.
+    ///
+    /// - Parameter topics: The topics to report, or an empty array for all topics.
+    package static func fetch(
+        _ topics: [Identifier], from brokers: some Sequence<BrokerID>, using admin: Admin
+    ) async -> [BrokerTieredPartitions] {
+        let query = LogDirsQuery.partitions(of: topics)
+        return await concurrently(Set(brokers).subtracting([.none]).sorted()) {
+            broker throws(ClientError) -> [TieredPartitionStatus] in
+            // A new leader starts to load its metadata when it receives the first request.
+            let json = try await query.send(to: .node(broker), using: admin) { json in
+                !(json.array ?? []).contains { TieredPartitionStatus($0)?.isLoading == true }
+            }
+            return (json?.array ?? []).compactMap { TieredPartitionStatus($0) }
+        }.map { BrokerTieredPartitions(broker: $0, result: $1) }
+    }
+}
+
+extension [BrokerTieredPartitions] {
+    /// The status of each partition whose leader has responded.
+    package var byPartition: [TopicPartition: TieredPartitionStatus] {
+        Dictionary(flatMap { $0.result.value ?? [] }.map { ($0.partition, $0) }) {
+            $1.describesRemoteLog ? $1 : $0
+        }
+    }
+
+    /// The brokers whose queries failed, except for the brokers that denied the user access.
+    package var failedQueries: [(broker: BrokerID, error: ClientError)] {
+        compactMap { report in
+            switch report.result {
+            case .success, .failure(.rejected(.clusterAuthorizationFailed, _)): nil
+            case .failure(let error): (report.broker, error)
+            }
+        }
+    }
+}
+
+extension Admin {
+    /// Returns true if the cluster has the topic `__remote_log_metadata`. In such a cluster, a topic that has lost its
+    /// configs can have remote records although the topic does not enable tiered storage (decision 0298).
+    package func hasRemoteLogMetadataTopic() async throws(ClientError) -> Bool {
+        try await describeTopics([.remoteLogMetadataTopic]).contains { $0.1.value != nil }
+    }
+}
+
+extension [ConfigEntry] {
+    /// Whether these topic configs enable tiered storage.
+    package var enablesTieredStorage: Bool {
+        contains { $0.name == "remote.storage.enable" && $0.value?.lowercased() == "true" }
+    }
+}

@@ -1,0 +1,114 @@
+package import ClientRuntime
+package import Health
+internal import Model
+internal import WireMessages
+
+/// The translation of the client's descriptions into the input of the health model. It makes no judgements.
+extension ClusterSnapshot {
+    package var observations: ClusterObservations {
+        var observed = ClusterObservations(clusterID: cluster.clusterID, now: now)
+        observed.brokers = cluster.nodes.map(observation)
+        observed.quorum = quorumState
+        observed.servers = views.map { view in
+            var server = ServerObservation(
+                address: view.address.description, clusterID: view.cluster.clusterID)
+            server.quorum = view.quorum?.observation
+            server.metadata = view.cluster.healthReport.map {
+                ($0.brokerID, $0.metadataOffset, $0.metadataDigest)
+            }
+            return server
+        }
+        observed.topics = topics.map(observation)
+        (observed.hasAllTopics, observed.topicsFailure) = (hasAllTopics, topicsFailure?.description)
+        (observed.nodes, observed.maxTimestamps) = (nodes, maxTimestamps)
+        return observed
+    }
+
+    private var quorumState: QuorumState {
+        switch quorum {
+        case .success(let quorum): .described(quorum.observation)
+        case .failure(let error):
+            error.indicatesNoController ? .noLeader : .unknown(reason: error.description)
+        }
+    }
+
+    /// True if no controller is active, or if the active controller has lost its majority and is about to resign.
+    package var isQuorumLost: Bool { quorumState.isLost }
+
+    /// The number of partitions whose leader reports that it has no usable log.
+    package var unusableLogCount: Int {
+        unfencedBrokers.reduce(0) { $0 + (healthReport(of: $1.id)?.unusableLogCount ?? 0) }
+    }
+
+    /// Returns the report with which a broker has responded, or nil if the broker runs Apache Kafka.
+    func healthReport(of broker: BrokerID) -> BrokerHealthReport? {
+        views.filter { $0.cluster.clusterID == cluster.clusterID }
+            .compactMap(\.cluster.healthReport).first { $0.brokerID == broker }
+    }
+
+    private func observation(of node: NodeDescription) -> BrokerObservation {
+        var broker = BrokerObservation(
+            id: node.id, address: node.address.description, isFenced: node.isFenced)
+        (broker.rack, broker.duplicateAddress) = (node.rack, node.duplicateAddress)
+        broker.reachability = reachability[node.id] ?? fencedReachability[node.id] ?? .notProbed
+        broker.isIsolated = isolatedBrokers.contains(node.id)
+        broker.replicaSettings = replicaSettings[node.id] ?? [:]
+        if let report = healthReport(of: node.id) {
+            broker.problem = report.problem
+            broker.staleMetadataAge = report.isMetadataStale ? report.metadataAge : nil
+        }
+        return broker
+    }
+
+    private func observation(of topic: Topic) -> TopicObservation {
+        let name = topic.description.name
+        let partitions = topic.description.partitions.map { state in
+            var partition = PartitionObservation(
+                name: TopicPartition(name, state.partition), leader: state.leader,
+                replicas: state.replicas, inSyncReplicas: state.inSyncReplicas)
+            (partition.minInSync, partition.offlineReplicas) = (
+                topic.minInSync, state.offlineReplicas
+            )
+            partition.eligibleLeaders = state.eligibleLeaders ?? []
+            partition.lastKnownEligibleLeaders = state.lastKnownEligibleLeaders ?? []
+            partition.addingReplicas = addingReplicas[partition.name]?.sorted() ?? []
+            return partition
+        }
+        var observed = TopicObservation(name: name, partitions: partitions)
+        observed.allowsUncleanElection = topic.allowsUncleanElection
+        return observed
+    }
+}
+
+extension QuorumDescription {
+    package var observation: QuorumObservation {
+        func replica(_ replica: QuorumReplica) -> QuorumObservation.Replica {
+            QuorumObservation.Replica(
+                id: replica.id, directoryID: replica.directoryID, logEnd: replica.logEndOffset,
+                lastFetch: replica.lastFetch, lastCaughtUp: replica.lastCaughtUp)
+        }
+        return QuorumObservation(
+            leader: leaderID, epoch: leaderEpoch, highWatermark: highWatermark,
+            voters: voters.map(replica), observers: observers.map(replica))
+    }
+}
+
+extension [ProbeRound.Failure] {
+    /// The finding for a probe round in which every server has failed.
+    package var noResponseFinding: HealthFinding {
+        HealthReport.noResponseFinding(
+            isFrozen: allSatisfy(\.error.isTimeout),
+            evidence: map { "\($0.address): \($0.error.probeReason)" }.joined(separator: "; "),
+            remedy: .forUnreachableServers(after: map(\.error)))
+    }
+}
+
+extension Remedy {
+    /// Returns the remedy for a tool that cannot connect to any bootstrap server.
+    package static func forUnreachableServers(after errors: [ClientError]) -> Remedy {
+        errors.allSatisfy(\.isTimeout)
+            ? .resumeFrozenServers
+            : .reachServers(
+                wasAccepted: !errors.allSatisfy { $0.probeReason.hasSuffix("Connection refused") })
+    }
+}

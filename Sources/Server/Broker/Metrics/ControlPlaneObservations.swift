@@ -1,0 +1,112 @@
+internal import ClusterMembership
+internal import Configuration
+internal import Health
+internal import KRaftServer
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Raft
+internal import ServerCore
+
+/// The part of a node's view of the cluster that only the metadata loop can read. That loop only copies the image, and
+/// another loop examines its partitions.
+struct ControlPlaneObservations: Sendable {
+    let image: MetadataImage
+    let quorum: QuorumState
+    /// True if the node is the active controller, or a broker that is in contact with the active controller.
+    let hasCurrentMetadata: Bool
+
+    init(of controlPlane: ControlPlane, _ node: Node) {
+        let (raft, loop) = (controlPlane.quorum.raft, controlPlane.loop)
+        image = controlPlane.publisher.image
+        if let description = raft.description(wallTime: loop.wallTime) {
+            quorum = .described(QuorumObservation(description))
+        } else if node.health.isQuorumUnavailable || raft.electionState.leader == nil {
+            quorum = .noLeader
+        } else {
+            quorum = .unknown(reason: "this node is not the quorum leader")
+        }
+        // The lease lapses briefly during a controller failover, so the check allows one second.
+        hasCurrentMetadata =
+            raft.isLeader || node.isOpen && node.lease.isRenewing(at: loop.now - .seconds(1))
+    }
+}
+
+extension QuorumObservation {
+    fileprivate init(_ quorum: QuorumDescription) {
+        func replica(_ replica: QuorumDescription.Replica) -> Replica {
+            Replica(
+                id: replica.key.id, directoryID: replica.key.directoryID, logEnd: replica.logEnd,
+                lastFetch: replica.lastFetch, lastCaughtUp: replica.lastCaughtUp)
+        }
+        self.init(
+            leader: quorum.leader, epoch: quorum.term, highWatermark: quorum.highWatermark,
+            voters: quorum.voters.map(replica), observers: quorum.observers.map(replica))
+    }
+}
+
+extension ClusterObservations {
+    /// Creates a node's view of the cluster.
+    ///
+    /// - Parameter includesMetadata: False to omit the other brokers and the topics, because the image may be stale.
+    init(
+        of node: Node, _ own: NodeObservations, _ view: ControlPlaneObservations?,
+        includesMetadata: Bool, at now: Instant
+    ) {
+        self.init(clusterID: node.clusterID, now: own.now)
+        (observingNode, nodes, hasAllTopics) = (own.id, [own.id: .observed(own)], includesMetadata)
+        guard let view else { return }
+        quorum = view.quorum
+        let (listener, duplicates) = (
+            node.configuration.interBrokerListener, node.duplicateBrokerAddresses
+        )
+        for registration in view.image.allBrokers
+        where includesMetadata || registration.id == own.id {
+            let address = registration.endpoint(of: listener).map { "\($0.host):\($0.port)" }
+            var broker = BrokerObservation(
+                id: registration.id, address: address ?? "", isFenced: registration.isFenced)
+            (broker.rack, broker.duplicateAddress) = (registration.rack, duplicates[broker.id])
+            if broker.id == own.id {
+                broker.reachability = .reachable
+                broker.problem = node.health.servingProblem(at: now)
+                broker.isIsolated =
+                    node.state == .running && !view.hasCurrentMetadata && !quorum.isLost
+                for name in BrokerObservation.replicaSettingNames where includesMetadata {
+                    broker.replicaSettings[name] = node.configuration.settings.int(name)
+                }
+            }
+            brokers.append(broker)
+        }
+        if includesMetadata { topics = Self.topics(in: view.image, node.configuration.settings) }
+    }
+
+    private static func topics(in image: MetadataImage, _ settings: BrokerSettings)
+        -> [TopicObservation]
+    {
+        func dynamicConfig(_ name: String, of topic: Identifier) -> String? {
+            image.canonicalConfig(name, of: ConfigResource(.topic, topic))
+                ?? image.canonicalConfig(name, of: ConfigResource(.broker, ""))
+        }
+        let (minimum, unclean) = ("min.insync.replicas", "unclean.leader.election.enable")
+        let defaults = (minimum: settings.int(minimum), unclean: settings.flag(unclean))
+        var topics: [TopicObservation] = []
+        image.forEachTopic { topic in
+            let minInSync =
+                dynamicConfig(minimum, of: topic.name).flatMap { Int($0) } ?? defaults.minimum
+            var observed = TopicObservation(name: topic.name, partitions: [])
+            observed.allowsUncleanElection =
+                dynamicConfig(unclean, of: topic.name).map { $0 == "true" } ?? defaults.unclean
+            topic.forEachPartition { number, state in
+                var partition = PartitionObservation(
+                    name: TopicPartition(topic.name, number), leader: state.leader ?? .none,
+                    replicas: state.replicas, inSyncReplicas: state.isr)
+                (partition.minInSync, partition.addingReplicas) = (minInSync, state.addingReplicas)
+                partition.eligibleLeaders = state.eligibleLeaderReplicas
+                partition.lastKnownEligibleLeaders = state.lastKnownELR
+                observed.partitions.append(partition)
+            }
+            topics.append(observed)
+        }
+        return topics.sorted { $0.name < $1.name }
+    }
+}

@@ -1,0 +1,110 @@
+internal import ClusterMembership
+internal import Health
+internal import KafkaAPIs
+internal import LogManager
+internal import Model
+internal import Ports
+internal import RequestDispatch
+internal import ServerCore
+internal import Telemetry
+
+/// The builder of the series that show the health model's findings (decision 0360). Confined to the collector's loop.
+final class HealthSeries {
+    private enum Part: Sendable {
+        case shard(ShardObservations)
+        case controlPlane(ControlPlaneObservations?)
+    }
+
+    private let node: Node
+    private let shards: [LoopBound<Shard>]
+    private let storage: BrokerStorage
+    private let loop: any EventLoop
+    /// The shards that have not returned their part. They receive no further request until they do.
+    private var busyShards: Set<Int> = []
+    private var isControlPlaneBusy = false
+
+    init(node: Node, shards: [LoopBound<Shard>], storage: BrokerStorage, on loop: any EventLoop) {
+        (self.node, self.shards, self.storage, self.loop) = (node, shards, storage, loop)
+    }
+
+    /// Observes the node and its view of the cluster, and calls `done` within `timeout`.
+    func collect(timeout: Duration, _ done: @escaping ([MetricSample]) -> Void) {
+        let results = PartialResults<Part>(on: loop)
+        let bound = LoopBound((series: self, results: results), on: loop)
+        for (index, shard) in shards.enumerated() where busyShards.insert(index).inserted {
+            results.expect()
+            shard.post { shard in
+                let part = Part.shard(ShardObservations(of: shard))
+                bound.post { state in
+                    state.series.busyShards.remove(index)
+                    state.results.add(part)
+                }
+            }
+        }
+        if !isControlPlaneBusy {
+            isControlPlaneBusy = true
+            results.expect()
+            observeControlPlane { view in
+                bound.post { state in
+                    state.series.isControlPlaneBusy = false
+                    state.results.add(.controlPlane(view))
+                }
+            }
+        }
+        results.whenComplete(timeout: timeout) { [self] in done(samples(of: report(from: $0))) }
+    }
+
+    /// Calls `done` on another loop. It receives nil if the node has not created its control plane yet.
+    private func observeControlPlane(
+        _ done: @escaping @Sendable (ControlPlaneObservations?) -> Void
+    ) {
+        shards[0].post { [node] shard in
+            guard let controlPlane = shard.controlPlane else { return done(nil) }
+            controlPlane.post { done(ControlPlaneObservations(of: $0, node)) }
+        }
+    }
+
+    private func report(from parts: [Part]) -> HealthReport {
+        var (observed, view): ([ShardObservations], ControlPlaneObservations?) = ([], nil)
+        for part in parts {
+            switch part {
+            case .shard(let observations): observed.append(observations)
+            case .controlPlane(let observations): view = observations
+            }
+        }
+        let own = NodeObservations(of: node, storage, observed, on: loop)
+        var cluster = ClusterObservations(
+            of: node, own, view, includesMetadata: view?.hasCurrentMetadata == true, at: loop.now)
+        if view == nil || observed.count < shards.count {
+            cluster.topicsFailure = "an event loop did not respond"
+        }
+        return HealthReport(cluster)
+    }
+
+    private func samples(of report: HealthReport) -> [MetricSample] {
+        var samples: [MetricSample] = []
+        for check in HealthCheck.allCases {
+            let findings = report.findings.filter { $0.isOf(check) }
+            let level: Int64 =
+                switch findings.map(\.severity).max() {
+                case nil: 0
+                case .note: 1
+                case .warning: 2
+                case .error: 3
+                }
+            samples.append(MetricSample(MetricCatalog.healthCheck, [check.rawValue], level))
+            guard let deadline = findings.compactMap(\.deadline).min() else { continue }
+            samples.append(
+                MetricSample(
+                    MetricCatalog.healthDeadline, [check.rawValue], deadline.rawValue / 1_000))
+        }
+        let tolerances = [
+            ("quorum", report.quorumTolerance), ("writes", report.partitionTolerance?.writes),
+            ("records", report.partitionTolerance?.records),
+        ]
+        return samples
+            + tolerances.compactMap { subject, count in
+                count.map { MetricSample(MetricCatalog.toleratedFailures, [subject], Int64($0)) }
+            }
+    }
+}

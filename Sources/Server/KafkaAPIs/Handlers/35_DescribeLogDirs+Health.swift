@@ -1,0 +1,89 @@
+internal import Bytes
+internal import Configuration
+package import Health
+package import LogManager
+internal import LogStorage
+internal import Model
+package import Ports
+internal import Replicas
+internal import Replication
+package import RequestDispatch
+internal import RequestPipeline
+package import ServerCore
+internal import TextFormats
+internal import Wire
+internal import WireMessages
+
+extension DescribeLogDirsHandler {
+    /// Responds with this node's observations for the health model (decision 0360).
+    static func describeHealth(_ scope: RequestScope) {
+        let (context, shard) = (scope.context, scope.shard)
+        let (node, loop) = (shard.context.node, shard.context.loop)
+        let storage = shard.replicaManager.storage
+        let collector = ResultCollector<ShardObservations>(count: shard.peers.count) { shards in
+            DiskUsageMonitor.refresh(storage.directories, of: node, on: loop) {
+                let text = NodeObservations(of: node, storage, shards, on: loop).json.text()
+                var response = DescribeLogDirsResponse()
+                response.unknownTaggedFields = [
+                    RawTaggedField(tag: NodeObservations.tag, data: SharedBytes(utf8: text))
+                ]
+                context.respond(response)
+            }
+        }
+        let bound = LoopBound(collector, on: loop)
+        for (index, peer) in shard.peers.enumerated() {
+            peer.run { shard in
+                let observations = ShardObservations(of: shard)
+                bound.run { $0.record(index, observations) }
+            }
+        }
+    }
+}
+
+/// The part of a node's observations that needs the partitions of one data loop.
+package struct ShardObservations: Sendable {
+    let logBytes: Int64
+    let tieredPartitions: [TieredPartitionStatus]
+
+    package init(of shard: Shard) {
+        let partitions = shard.context.isClosed ? [] : Array(shard.replicaManager.partitions.values)
+        logBytes = partitions.reduce(0) { $0 + ($1.isOffline ? 0 : $1.log.size) }
+        let mayBeTiered = partitions.contains {
+            $0.settings.tiering != nil || $0.log.remoteStartOffset != nil
+        }
+        let statuses = mayBeTiered ? DescribeLogDirsHandler.remoteLogs(of: [], in: shard) : []
+        tieredPartitions = statuses.compactMap { TieredPartitionStatus($0) }
+    }
+}
+
+extension NodeObservations {
+    /// Assembles the observations of a running node. Call this initializer on `loop`, which may be any loop.
+    package init(
+        of node: Node, _ storage: BrokerStorage, _ shards: [ShardObservations],
+        on loop: any EventLoop
+    ) {
+        self.init(id: node.configuration.nodeID, now: loop.wallTime)
+        directories = node.configuration.directories.sorted().map { path in
+            let handle = storage.directories.first { $0.path == path }
+            var directory = node.health.directory(at: path, now: loop.now)
+            directory.path = node.world.absolutePath(path)
+            if handle?.isFull == true { directory.state = .full }
+            if handle?.isOffline == true { directory.state = .offline }
+            return directory
+        }
+        let security = node.security
+        certificates = node.boundConfiguration.securityProtocols.keys.sorted().compactMap { name in
+            security.tls(of: name)?.expiresAt.map { Certificate(listener: name, expiresAt: $0) }
+        }
+        logBytes = shards.reduce(0) { $0 + $1.logBytes }
+        tieredPartitions = shards.flatMap(\.tieredPartitions).sorted { $0.partition < $1.partition }
+        failingRequests = node.health.withRequestFailures { $0.failingRequests(at: loop.now) }
+        slowReplicas = node.slowReplicas.current.map { slow in
+            let path: String? = if case .disk(let path) = slow.cause { path } else { nil }
+            return NodeObservations.SlowReplica(
+                broker: slow.location.broker, path: path, latency: slow.latency,
+                reference: slow.reference)
+        }
+        setAside = SetAsideSummary.all(in: node.setAside.summary)
+    }
+}

@@ -1,0 +1,199 @@
+internal import Broker
+internal import Health
+internal import Model
+internal import SimulatedIO
+
+/// The checker that compares the health model with the truth, which only the simulator knows (decision 0362).
+///
+/// - `Invariant.outagesAreReported`: If clients cannot write or read for `outageMax`, if acknowledged records are
+///   missing, or if one more failure would stop a quorum of at least three voters, a finding names the cause.
+/// - `Invariant.findingsEnd`: Within `recoveryMax` after the last fault, only the findings remain that need an operator.
+///
+/// The oracle assumes that the clients reach every running broker.
+final class HealthOracle {
+    static let outageMax = Duration.seconds(30)
+    static let recoveryMax = Duration.seconds(60)
+    /// How long before the end of `outageMax` a finding may have ended. Clients need that long to notice a recovery.
+    private static let clientDelay = Duration.seconds(10)
+    private static let interval = Duration.seconds(1)
+
+    /// A condition that the health model must report if it lasts.
+    private enum Outage: Hashable {
+        case writes(Identifier)
+        case reads(Identifier)
+        case missingRecords(TopicPartition)
+        case fragileQuorum
+    }
+
+    private let cluster: SimulatedCluster
+    private let workloads: [Workload]
+    /// The time since which each outage has lasted, and the latest time at which a finding has explained it.
+    private var outages: [Outage: (since: Instant, explained: Instant?)] = [:]
+    /// The acknowledged and the consumed end of each partition, with the time at which each last changed.
+    private var written: [TopicPartition: (end: Offset, at: Instant)] = [:]
+    private var read: [TopicPartition: (end: Offset, at: Instant)] = [:]
+    private var partitionsWithLostRecords: [TopicPartition] = []
+    /// The number of times that an outage has lasted for `outageMax` and was reported.
+    private(set) var confirmedCount = 0
+
+    /// Starts to watch the cluster.
+    ///
+    /// - Parameter workloads: Workloads that have a producer with `acks=all` and a consumer from `startReading`.
+    init(watching workloads: [Workload], on cluster: SimulatedCluster) {
+        (self.cluster, self.workloads) = (cluster, workloads)
+        scheduleCheck()
+    }
+
+    /// Records that acknowledged records of a partition are no longer in its log.
+    func recordsLost(in partition: TopicPartition) { partitionsWithLostRecords.append(partition) }
+
+    private func scheduleCheck() {
+        cluster.time.schedule(after: Self.interval) { [weak self] in
+            self?.check()
+            self?.scheduleCheck()
+        }
+    }
+
+    // MARK: Outages are reported
+
+    private func check() {
+        let now = cluster.time.now
+        let current = currentOutages(at: now)
+        outages = outages.filter { outage, _ in current.contains { $0.outage == outage } }
+        for (outage, since, partitions) in current {
+            var state = outages[outage] ?? (now, nil)
+            defer { outages[outage] = state }
+            state.since = since ?? state.since
+            guard now - state.since >= Self.outageMax - Self.clientDelay else { continue }
+            // A cluster in which no broker responds is reported as unreachable.
+            let report = cluster.observeHealth().map(HealthReport.init)
+            if report.map({ explains($0, outage, partitions) }) ?? true { state.explained = now }
+            guard now - state.since >= Self.outageMax else { continue }
+            if state.explained.map({ now - $0 <= Self.clientDelay }) == true {
+                confirmedCount += 1
+            } else {
+                cluster.checker.report(
+                    .outagesAreReported,
+                    "\(outage) \(partitions) has lasted for \(Self.outageMax), but the verdict is "
+                        + "\(report?.verdict ?? .unavailable) with \(Self.list(report?.problems ?? []))"
+                )
+            }
+        }
+    }
+
+    private func explains(_ report: HealthReport, _ outage: Outage, _ partitions: [TopicPartition])
+        -> Bool
+    {
+        switch outage {
+        case .fragileQuorum:
+            return report.quorumTolerance ?? 0 == 0
+                && report.problems.contains {
+                    $0.isOf(.quorumMajority, .voterReplaced, .voterBehind)
+                }
+        case .missingRecords(let partition):
+            // The records can be reported only after their broker has returned.
+            return report.problems.contains {
+                $0.partitions.contains(partition) && !$0.isOf(.writesFailing, .readsFailing)
+            }
+        case .writes, .reads:
+            let hosts = Set(partitions.flatMap { cluster.checker.inSync($0) })
+            return report.problems.contains {
+                $0.severity == .error && $0.narrowed(to: Set(partitions), on: hosts) != nil
+            }
+        }
+    }
+
+    /// Returns the outages of the moment. `since` is nil if the outage's start is not known from the clients' progress.
+    private func currentOutages(at now: Instant)
+        -> [(outage: Outage, since: Instant?, partitions: [TopicPartition])]
+    {
+        var found: [(outage: Outage, since: Instant?, partitions: [TopicPartition])] = []
+        for workload in workloads {
+            for partition in workload.partitions {
+                let (end, consumed) = (
+                    workload.history.end(of: partition), workload.history.readEnd(of: partition)
+                )
+                if written[partition]?.end != end || workload.isIdle {
+                    written[partition] = (end, now)
+                }
+                if read[partition]?.end != consumed || consumed >= end {
+                    read[partition] = (consumed, now)
+                }
+            }
+            // One blocked partition fills a producer's buffer, so any of the stalled partitions can be the cause.
+            for (outage, progress) in [
+                (Outage.writes(workload.topic), written), (.reads(workload.topic), read),
+            ] {
+                let stalled = workload.partitions.filter {
+                    now - (progress[$0]?.at ?? now) >= Self.clientDelay
+                }
+                let since = stalled.compactMap { progress[$0]?.at }.min()
+                if since != nil { found.append((outage, since, stalled)) }
+            }
+        }
+        found += partitionsWithLostRecords.map { (.missingRecords($0), nil, [$0]) }
+        if isQuorumFragile { found.append((.fragileQuorum, nil, [])) }
+        return found
+    }
+
+    /// The voters according to the quorum leader, each with the node that still has the voter's disk.
+    private var voters: [SimulatedNode?] {
+        var keys: [ReplicaKey] = []
+        cluster.controller?.runOnMetadataLoop { keys = $0.quorumVoters }
+        return keys.map { key in
+            cluster.nodes.first {
+                $0.id == key.id && [.zero, $0.directoryID].contains(key.directoryID)
+            }
+        }
+    }
+
+    /// True if the quorum has at least three voters, but would stop if one more of them failed.
+    private var isQuorumFragile: Bool {
+        guard let leader = cluster.controller else { return false }
+        let (voters, network) = (voters, cluster.network)
+        let working = voters.count { node in
+            guard let node, node.isRunning, !node.isPaused, !node.disk.isHanging else {
+                return false
+            }
+            return !network.isCut(from: node.host, to: leader.host)
+                && !network.isCut(from: leader.host, to: node.host)
+        }
+        return voters.count >= 3 && working <= voters.count / 2 + 1
+    }
+
+    // MARK: Findings end
+
+    /// Advances time until the cluster has no unexpected finding. Call this method after all faults have been healed.
+    ///
+    /// - Parameter mayHaveLostRecords: Returns true for a partition whose committed records may have been lost.
+    @discardableResult
+    func checkRecovery(mayHaveLostRecords: (TopicPartition) -> Bool = { _ in false }) -> Bool {
+        let deadline = cluster.time.now + Self.recoveryMax
+        while !cluster.time.isHalted {
+            let hasReplacedVoter = voters.contains { $0 == nil }
+            let problems = cluster.observeHealth().map { HealthReport($0).problems }
+            let unexpected = problems?.filter { finding in
+                if finding.isOf(.voterReplaced) { return !hasReplacedVoter }
+                guard finding.isOf(.setAside, .lostRecords) else { return true }
+                return !finding.partitions.allSatisfy {
+                    partitionsWithLostRecords.contains($0) || mayHaveLostRecords($0)
+                }
+            }
+            if unexpected?.isEmpty == true { return true }
+            guard cluster.time.now < deadline else {
+                cluster.checker.report(
+                    .findingsEnd,
+                    "\(Self.recoveryMax) after the last fault: "
+                        + (unexpected.map(Self.list) ?? "no broker responds"))
+                return false
+            }
+            cluster.time.advance(Self.interval / 4)
+        }
+        return false
+    }
+
+    private static func list(_ findings: [HealthFinding]) -> String {
+        let texts = findings.map { "[\($0.check)] \($0.problem) (\($0.evidence))" }
+        return texts.isEmpty ? "no finding" : texts.joined(separator: " ")
+    }
+}

@@ -1,0 +1,40 @@
+internal import Health
+internal import Model
+internal import SimulatedIO
+
+extension SimulatedCluster {
+    /// Returns the observations that `martlet status` would collect, or nil if no broker would respond to it.
+    ///
+    /// Each node supplies the view that its metrics use. The nodes are read directly instead of through the network, so
+    /// observing a cluster does not change its history.
+    func observeHealth() -> ClusterObservations? {
+        var views: [BrokerID: ClusterObservations] = [:]
+        for node in nodes where !node.isPaused {
+            views[node.id] = node.observeHealth()
+        }
+        let responding = nodes.filter { $0.role.isBroker && $0.isServing && views[$0.id] != nil }
+        let leaders = nodes.compactMap { views[$0.id] }.filter { $0.quorum.described != nil }
+        let leader = leaders.max {
+            $0.quorum.described?.epoch ?? .zero < $1.quorum.described?.epoch ?? .zero
+        }
+        guard let first = responding.first, var observed = leader ?? views[first.id] else {
+            return nil
+        }
+        (observed.observingNode, observed.now, observed.nodes) = (nil, time.wallTime, [:])
+        if leader == nil { observed.quorum = .noLeader }
+        for (index, broker) in observed.brokers.enumerated() {
+            guard responding.contains(where: { $0.id == broker.id }), let own = views[broker.id]
+            else {
+                let isPaused = nodes.contains { $0.id == broker.id && $0.isRunning && $0.isPaused }
+                observed.brokers[index].reachability =
+                    isPaused ? .unresponsive(reason: "paused") : .down(reason: "not listening")
+                continue
+            }
+            observed.brokers[index].reachability = .reachable
+            observed.brokers[index].problem = own.broker(broker.id)?.problem
+            observed.brokers[index].isIsolated = own.broker(broker.id)?.isIsolated == true
+            observed.nodes[broker.id] = own.nodes[broker.id]
+        }
+        return observed
+    }
+}

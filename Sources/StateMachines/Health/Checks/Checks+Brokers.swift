@@ -1,0 +1,229 @@
+package import Model
+internal import TextFormats
+
+/// The checks of the brokers' processes, connections and certificates.
+extension ClusterObservations {
+    var certificateFindings: [HealthFinding] { observedNodes.flatMap(\.certificateFindings) }
+
+    // MARK: Remedies for absent brokers
+
+    private enum ProcessState: CaseIterable {
+        case stopped, unknown, frozen, running
+    }
+
+    private func processState(of id: BrokerID) -> ProcessState {
+        switch broker(id)?.reachability ?? .notProbed {
+        case .reachable, .advertisedAddressUnreachable: return .running
+        case .unresponsive: return .frozen
+        case .notProbed, .otherCluster, .otherNode: return .unknown
+        case .down:
+            // A node that is starting fetches the metadata before it accepts connections.
+            let age = quorum.described?.timeSinceFetch(ofNode: id)
+            return age.map { $0 <= QuorumObservation.fetchTimeout } == true ? .unknown : .stopped
+        }
+    }
+
+    /// Returns the remedies that bring these brokers back. None of them advises starting a broker that is running.
+    func remedies(toRestore ids: some Sequence<BrokerID>) -> [Remedy] {
+        let byState = Dictionary(grouping: ids) { processState(of: $0) }
+        return ProcessState.allCases.compactMap { state in
+            guard let ids = byState[state] else { return nil }
+            return switch state {
+            case .stopped: .startBrokers(ids)
+            case .unknown: .startBrokersUnlessRunning(ids)
+            case .frozen: .restartFrozenBrokers(ids)
+            case .running: .examineRunningNodes(ids)
+            }
+        }
+    }
+
+    /// Returns the remedies for a broker that will not return. They are empty if the broker is running, or if one of
+    /// its partitions has no leader from which another broker could copy the records.
+    func remedies(toReplace id: BrokerID) -> [Remedy] {
+        let hosted = partitions.filter { $0.replicas.contains(id) }
+        guard processState(of: id) != .running, !quorum.isLost,
+            hosted.allSatisfy({ ![id, .none].contains($0.leader) })
+        else { return [] }
+        // The balancer rejects a decommission that would lower a partition's replication factor or rack spread.
+        let others = brokers.filter { $0.id != id && !$0.isFenced }
+        let rack = broker(id)?.rack
+        let hasSubstitutes = hosted.allSatisfy { partition in
+            others.contains {
+                !partition.replicas.contains($0.id) && (rack == nil || $0.rack == rack)
+            }
+        }
+        let isOnlyAbsentBroker = brokers.allSatisfy { $0.id == id || !$0.isFenced }
+        let isAccepted = hasAllTopics && hasSubstitutes && isOnlyAbsentBroker
+        return (isAccepted ? [.decommission(id)] : []) + [.replaceBrokers([id])]
+    }
+
+    // MARK: Listeners
+
+    /// Reports brokers that are fenced or that do not respond at their advertised address.
+    var listenerFindings: [HealthFinding] {
+        brokers.compactMap { broker in
+            (broker.isFenced ? fencedFinding(broker) : reachabilityFinding(broker))?.about(
+                broker: broker.id)
+        }
+    }
+
+    private func fencedFinding(_ broker: BrokerObservation) -> HealthFinding {
+        let isRunning = broker.reachability == .reachable
+        let cause =
+            if isRunning {
+                broker.problem ?? "the broker responds, but the controller does not let it serve"
+            } else if quorum.isLost {
+                "the broker was fenced before the quorum lost its leader"
+            } else {
+                "the controller receives no heartbeats from the broker"
+            }
+        let state =
+            isRunning
+            ? ", although it is running." : ": it is down, frozen, disconnected or still starting."
+        return HealthFinding(
+            .warning, .fencedBroker, "Broker \(broker.id.rawValue) is fenced" + state,
+            evidence: "\(cause) (\(broker.address))",
+            remedies: remedies(toRestore: [broker.id]) + remedies(toReplace: broker.id))
+    }
+
+    private func reachabilityFinding(_ broker: BrokerObservation) -> HealthFinding? {
+        let (id, address) = (broker.id.rawValue, broker.address)
+        switch broker.reachability {
+        case .reachable, .notProbed: return nil
+        case .down(let reason):
+            return HealthFinding(
+                .error, .brokerDown, "Broker \(id) is down or unreachable.",
+                evidence: "\(address): \(reason)", remedies: remedies(toRestore: [broker.id]))
+        case .advertisedAddressUnreachable(let reason):
+            return HealthFinding(
+                .error, .advertisedListener,
+                "Broker \(id) is running, but its advertised address is unreachable from here.",
+                evidence: "\(address): \(reason)",
+                remedies: [.advertiseReachableAddress(of: broker.id)])
+        case .unresponsive(let reason):
+            return HealthFinding(
+                .error, .silentBroker,
+                "Broker \(id) accepts connections but does not respond: it is frozen or overloaded.",
+                evidence: "\(address): \(reason)", remedies: remedies(toRestore: [broker.id]))
+        case .otherCluster(let other):
+            return HealthFinding(
+                .error, .advertisedListener,
+                "The address that broker \(id) advertises leads to another cluster.",
+                evidence: "\(address) belongs to cluster \(other), broker \(id) to \(clusterID)",
+                remedies: [.advertiseOwnAddress(of: broker.id)])
+        case .otherNode:
+            return HealthFinding(
+                .error, .advertisedListener,
+                "The address that broker \(id) advertises leads to another broker.",
+                evidence: "the server at \(address) is not broker \(id)",
+                remedies: [.advertiseOwnAddress(of: broker.id)])
+        }
+    }
+
+    // MARK: The brokers' own problems
+
+    /// Returns the reason why an unfenced broker cannot serve, or nil. Stale metadata counts as a reason only if no
+    /// other finding explains it.
+    package func reportedProblem(of id: BrokerID) -> String? {
+        guard let broker = broker(id), !broker.isFenced else { return nil }
+        if let problem = broker.problem { return problem }
+        guard let age = broker.staleMetadataAge, !quorum.isLost, !broker.isIsolated else {
+            return nil
+        }
+        return "it has not confirmed its metadata with a controller for \(age.tenthsOfSeconds) s"
+    }
+
+    /// Reports brokers that are cut off from the controller, that cannot serve, or whose ID a second process uses.
+    var brokerProblemFindings: [HealthFinding] {
+        brokers.flatMap { broker in
+            let id = broker.id.rawValue
+            var findings: [HealthFinding] = []
+            if broker.isIsolated {
+                findings.append(
+                    HealthFinding(
+                        .error, .isolatedBroker,
+                        "Broker \(id) cannot reach the active controller: its metadata may be stale.",
+                        evidence: "requests to the controller fail through this broker",
+                        remedies: [.connectToControllers(broker.id)]))
+            }
+            if let problem = reportedProblem(of: broker.id) {
+                findings.append(
+                    HealthFinding(
+                        .error, .brokerNotReady,
+                        "Broker \(id) reports that it cannot serve requests.", evidence: problem,
+                        remedies: [.readLog(of: broker.id)]))
+            }
+            if let duplicate = broker.duplicateAddress {
+                findings.append(
+                    HealthFinding(
+                        .error, .duplicateBrokerID, "Two processes use broker ID \(id).",
+                        evidence:
+                            "broker \(id) is registered at \(broker.address), and the controller rejects a second "
+                            + "process at \(duplicate)", remedies: [.stopDuplicate]))
+            }
+            return findings.map { $0.about(broker: broker.id) }
+        }
+    }
+
+    // MARK: Clocks
+
+    /// The largest clock skew that is not reported.
+    private static let skewMax = Duration.seconds(5)
+    /// How far in the future a record timestamp may be before it is reported.
+    private static let futureTimestampMax = Duration.minutes(1)
+
+    /// Reports clocks that differ from the observer's. These findings are notes, because that clock may be wrong.
+    var clockFindings: [HealthFinding] {
+        var findings: [HealthFinding] = []
+        if let quorum = quorum.described, let time = quorum.leaderTime,
+            time - now > Self.skewMax || now - time > Self.skewMax
+        {
+            findings.append(
+                HealthFinding(
+                    .note, .clockSkew,
+                    "The clocks of controller \(quorum.leader.rawValue) and this machine differ.",
+                    evidence: "controller time \(time.rawValue), local time \(now.rawValue): "
+                        + "\((time - now).inMilliseconds) ms", remedies: [.synchronizeClocks]))
+        }
+        let ahead = maxTimestamps.filter { $0.time > now + Self.futureTimestampMax }
+        if let worst = ahead.max(by: { $0.time < $1.time }) {
+            findings.append(
+                HealthFinding(
+                    .note, .clockSkew,
+                    "\(counted(ahead.count, "partition", "has", "have")) records with future timestamps: "
+                        + "time-based retention will keep them too long.",
+                    evidence:
+                        "\(worst.partition) has a timestamp \((worst.time - now).rounded) ahead of this machine",
+                    remedies: [.correctProducerClock]
+                ).about(partitions: ahead.map(\.partition)))
+        }
+        return findings
+    }
+}
+
+extension NodeObservations {
+    /// The remaining validity below which a certificate is reported.
+    private static let certificateNotice = Duration.hours(24 * 14)
+
+    var hasExpiredCertificate: Bool { certificates.contains { $0.expiresAt <= now } }
+
+    /// Reports the certificates that have expired or that expire soon.
+    package var certificateFindings: [HealthFinding] {
+        certificates.filter { $0.expiresAt - now < Self.certificateNotice }.map { certificate in
+            let (listener, expiry) = (certificate.listener, certificate.expiresAt)
+            let isExpired = expiry <= now
+            let consequence =
+                isExpired
+                ? "has expired, so new TLS connections fail."
+                : "expires in \((expiry - now).rounded)."
+            return HealthFinding(
+                isExpired ? .error : .warning, .certificateExpiry,
+                "The certificate of listener \(listener) on node \(id.rawValue) \(consequence)",
+                evidence:
+                    "the certificate, or a certificate that has signed it, is valid until \(expiry.iso8601)",
+                remedies: [.renewCertificate(of: listener, on: id)]
+                    + (isExpired ? [.restartWithRenewedCertificate] : [])
+            ).about(broker: id).due(at: expiry)
+        }
+    }
+}

@@ -1,0 +1,148 @@
+package import Model
+internal import TextFormats
+
+extension ClusterObservations {
+    var diskFindings: [HealthFinding] {
+        observedNodes.flatMap { node in
+            guard node.directories.contains(where: { $0.needsAttention(logBytes: node.logBytes) })
+            else { return [HealthFinding]() }
+            return node.diskFindings(
+                leading: partitions.filter { $0.leader == node.id }.map(\.name),
+                uploadedTopic: topicWithMostUploadedBytes(on: node.id))
+        }
+    }
+
+    /// Returns the topic on this broker whose local segments duplicate the most remote bytes, or nil if none does.
+    private func topicWithMostUploadedBytes(on id: BrokerID) -> Identifier? {
+        let hosted = Set(partitions.filter { $0.replicas.contains(id) }.map(\.name))
+        var bytes: [Identifier: Double] = [:]
+        for status in observedNodes.flatMap(\.tieredPartitions)
+        where hosted.contains(status.partition) {
+            let local = Double(status.localSize) - Double(status.uploadLagBytes)
+            bytes[status.partition.topic, default: 0] += min(local, Double(status.remoteSize))
+        }
+        return bytes.filter { $1 > 0 }.max { ($0.value, $0.key) < ($1.value, $1.key) }?.key
+    }
+}
+
+extension NodeObservations {
+    /// Reports the directories that have failed, that are out of bytes or inodes, or that will run out of them.
+    ///
+    /// - Parameters:
+    ///   - leading: The partitions that the node leads.
+    ///   - uploadedTopic: A topic whose local segments are also in tiered storage.
+    package func diskFindings(leading: [TopicPartition] = [], uploadedTopic: Identifier? = nil)
+        -> [HealthFinding]
+    {
+        // If any directory has space, the observations do not show which partitions are affected.
+        let rejectsAllWrites = directories.allSatisfy { $0.state == .offline || $0.isExhausted }
+        let release = uploadedTopic.map { [Remedy.releaseUploadedSegments(of: $0)] } ?? []
+        // Lower retention would also delete the remote records, so it is no remedy for uploaded segments.
+        let deletions: [Remedy] = [.purgeDeletedTopics] + (release.isEmpty ? [.lowerRetention] : [])
+        let remedies = release + [.enlargeDisk, .moveReplicasAway] + deletions
+        return directories.flatMap { directory -> [HealthFinding] in
+            guard directory.state != .offline else {
+                return [
+                    HealthFinding(
+                        .error, .failedDirectory,
+                        "A log directory of broker \(id.rawValue) is offline.",
+                        evidence: "\(directory.path): KAFKA_STORAGE_ERROR",
+                        remedies: [.repairDirectory(of: id), .replaceDirectory]
+                    ).about(broker: id)
+                ]
+            }
+            let findings = [
+                finding(.diskSpace, directory.byteLevel(logBytes: logBytes), directory, remedies),
+                finding(
+                    .diskInodes, directory.inodeLevel, directory, [.enlargeSegments] + remedies),
+            ]
+            return findings.compactMap { finding in
+                let isBlocking = rejectsAllWrites && finding?.severity == .error
+                return finding?.about(broker: id, partitions: isBlocking ? leading : [])
+            }
+        }
+    }
+
+    private func finding(
+        _ check: HealthCheck, _ level: DirectoryObservation.Level,
+        _ directory: DirectoryObservation,
+        _ remedies: [Remedy]
+    ) -> HealthFinding? {
+        let isInodes = check == .diskInodes
+        let capacity = isInodes ? directory.inodes : directory.bytes
+        let state: String
+        switch level {
+        case .ample: return nil
+        case .exhausted: state = (isInodes ? "has no free inodes" : "is full") + ", so writes fail"
+        case .low: state = isInodes ? "is nearly out of inodes" : "is nearly full"
+        case .runningOut: state = isInodes ? "will run out of inodes" : "will be full"
+        }
+        let timeLeft = level == .exhausted ? nil : capacity?.timeLeft
+        let amount = capacity.map {
+            "\($0.free) of \($0.total) \(isInodes ? "inodes" : "bytes") are free, "
+                + "\(($0.freeShare * 1000).rounded() / 10) %"
+        }
+        let estimate = timeLeft.map {
+            "; at the recent rate they last for \($0.rounded), until \((now + $0).iso8601)"
+        }
+        return HealthFinding(
+            level == .exhausted ? .error : .warning, check,
+            "A disk of node \(id.rawValue) \(state).",
+            evidence: "\(directory.path): \(amount ?? "a write ran out of space")\(estimate ?? "")",
+            remedies: remedies
+        ).due(at: timeLeft.map { now + $0 })
+    }
+}
+
+extension DirectoryObservation {
+    fileprivate enum Level {
+        case ample, runningOut, low, exhausted
+    }
+
+    /// The share of free bytes or inodes below which a disk is reported.
+    private static let lowShare = 0.10
+    /// The time until a disk is expected to run out below which the disk is reported.
+    private static let notice = Duration.hours(24)
+    /// The free bytes and inodes that a broker needs to accept appends and to roll a segment.
+    private static let freeMin: (bytes: Int64, inodes: Int64) = (1 << 20, 8)
+    /// The free space that is sufficient for a node whose logs are smaller than the free space, whatever the disk's
+    /// size. Such a disk is mostly used by other files, as on a laptop, and a shorter retention would not free it.
+    private static let sufficientFreeBytes: Int64 = 10 << 30
+
+    /// True if the size of the node's logs decides whether the free space is reported.
+    package var needsLogSize: Bool {
+        bytes.map { $0.free >= Self.sufficientFreeBytes && $0.freeShare < Self.lowShare } ?? false
+    }
+
+    fileprivate var isExhausted: Bool {
+        inodeLevel == .exhausted || byteLevel(logBytes: 0) == .exhausted
+    }
+
+    fileprivate func needsAttention(logBytes: Int64) -> Bool {
+        state == .offline || inodeLevel != .ample || byteLevel(logBytes: logBytes) != .ample
+    }
+
+    /// A write also runs out of space if no inode is free. The inodes are the cause if they are scarcer than the bytes.
+    private var lacksInodes: Bool {
+        guard let inodes, let bytes else { return false }
+        return inodes.freeShare < min(Self.lowShare, bytes.freeShare)
+    }
+
+    fileprivate var inodeLevel: Level {
+        guard let inodes, inodes.total > 0 else { return .ample }
+        if inodes.free < Self.freeMin.inodes || state == .full && lacksInodes { return .exhausted }
+        return inodes.freeShare < Self.lowShare ? .low : Self.trend(of: inodes)
+    }
+
+    fileprivate func byteLevel(logBytes: Int64) -> Level {
+        if state == .full, !lacksInodes { return .exhausted }
+        guard let bytes, bytes.total > 0 else { return .ample }
+        if bytes.free < Self.freeMin.bytes { return .exhausted }
+        let isSufficient = needsLogSize && logBytes <= bytes.free
+        return bytes.freeShare < Self.lowShare && !isSufficient ? .low : Self.trend(of: bytes)
+    }
+
+    private static func trend(of capacity: Capacity) -> Level {
+        capacity.timeLeft.map { $0 < notice } == true ? .runningOut : .ample
+    }
+}

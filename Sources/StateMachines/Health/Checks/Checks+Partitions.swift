@@ -1,0 +1,235 @@
+internal import Model
+
+/// The checks of the partitions. Findings are grouped by their cause rather than reported for each partition.
+extension ClusterObservations {
+    // MARK: Failing requests
+
+    /// How long writes or reads must fail before they are reported. A failover or a repair takes less time.
+    private static let failureNotice = Duration.seconds(10)
+
+    /// Reports the partitions whose writes or reads keep failing. This check needs no knowledge of the cause, so it
+    /// also covers the faults that no other check knows.
+    var failingRequestFindings: [HealthFinding] {
+        observedNodes.flatMap { node in
+            FailingRequests.Operation.allCases.compactMap { operation in
+                let failing = node.failingRequests.filter {
+                    $0.operation == operation && $0.duration >= Self.failureNotice
+                }
+                guard let longest = failing.max(by: { $0.duration < $1.duration }) else {
+                    return nil
+                }
+                let (names, isWrite) = (failing.map(\.partition), operation == .write)
+                return HealthFinding(
+                    .error, isWrite ? .writesFailing : .readsFailing,
+                    "\(isWrite ? "Writes to" : "Reads of") \(counted(names.count, "partition")) keep failing on "
+                        + "broker \(node.id.rawValue).",
+                    evidence:
+                        "\(abbreviatedList(names)); for \(longest.duration.rounded): \(longest.cause)",
+                    remedies: [.explain(longest.partition)]
+                ).about(partitions: names)
+            }
+        }
+    }
+
+    // MARK: Leaders
+
+    /// The reason why a partition has no leader, which determines the remedies.
+    private struct LeaderlessCause: Hashable {
+        enum Kind: Int {
+            /// An eligible replica is running. The controller delays the election until it has compared that replica's
+            /// log with the logs of the awaited brokers (decision 0138).
+            case logComparison
+            /// An unclean election could choose a replica other than those on the awaited brokers.
+            case hasOtherReplica
+            case hasNoOtherReplica
+        }
+
+        let kind: Kind
+        /// The unavailable brokers for which the election waits.
+        let awaited: [BrokerID]
+
+        var sortKey: [Int32] { [Int32(kind.rawValue)] + awaited.map(\.rawValue) }
+
+        init(of partition: PartitionObservation, serving: Set<BrokerID>) {
+            let able = Set(partition.inSyncReplicas).union(partition.eligibleLeaders)
+            let candidates = able.isEmpty ? Set(partition.lastKnownEligibleLeaders) : able
+            let absent = partition.replicas.filter { !serving.contains($0) }.sorted()
+            if !absent.isEmpty,
+                !candidates.intersection(serving).isSubset(of: partition.offlineReplicas)
+            {
+                (kind, awaited) = (.logComparison, absent)
+                return
+            }
+            let awaited = candidates.subtracting(serving).sorted()
+            self.awaited = awaited
+            kind =
+                partition.replicas.count > max(1, awaited.count)
+                ? .hasOtherReplica : .hasNoOtherReplica
+        }
+    }
+
+    /// Reports offline partitions, grouped by the unavailable brokers for which they wait.
+    var leaderlessFindings: [HealthFinding] {
+        let serving = Set(brokers.filter { !$0.isFenced }.map(\.id))
+        let byCause = Dictionary(grouping: partitions.filter { $0.leader == .none }) {
+            LeaderlessCause(of: $0, serving: serving)
+        }
+        return byCause.sorted { $0.key.sortKey.lexicographicallyPrecedes($1.key.sortKey) }.map {
+            leaderlessFinding($0.value.map(\.name), $0.key)
+        }
+    }
+
+    private func leaderlessFinding(_ names: [TopicPartition], _ cause: LeaderlessCause)
+        -> HealthFinding
+    {
+        var reason =
+            cause.awaited.isEmpty
+            ? " and no eligible replica." : ": all in-sync replicas are offline."
+        let lastResort: Remedy
+        switch cause.kind {
+        case .logComparison:
+            reason = ": the running replica restarted uncleanly and may lack records."
+            lastResort = .waitForLogComparison
+        case .hasOtherReplica: lastResort = .electUncleanLeader(of: names[0])
+        case .hasNoOtherReplica: lastResort = .recreatePartition
+        }
+        let wait = cause.awaited.isEmpty ? "" : " wait for broker \(brokerIDList(cause.awaited))"
+        let restore: [Remedy] =
+            cause.awaited.isEmpty ? [.repairReplicaDirectories] : remedies(toRestore: cause.awaited)
+        return HealthFinding(
+            .error, .leaderless,
+            "\(counted(names.count, "partition", "has", "have")) no leader\(reason)",
+            evidence: abbreviatedList(names) + wait, remedies: restore + [lastResort]
+        ).about(partitions: names)
+    }
+
+    /// Reports leaders and in-sync followers that do not respond, but that the controller has not replaced yet.
+    var unresponsiveReplicaFindings: [HealthFinding] {
+        brokers.filter { !$0.isFenced && $0.reachability.isUnresponsive }.flatMap { broker in
+            let id = broker.id
+            let members = partitions.filter { $0.inSyncReplicas.contains(id) && $0.leader != .none }
+            let led = members.filter { $0.leader == id }.map(\.name)
+            let followed = members.filter { $0.leader != id }.map(\.name)
+            // Without an active controller, waiting changes nothing.
+            func restore(orWait wait: Remedy) -> [Remedy] {
+                remedies(toRestore: [id]) + (quorum.isLost ? [] : [wait])
+            }
+            return [
+                HealthFinding(
+                    .error, .leaderUnreachable,
+                    "Broker \(id.rawValue) leads \(counted(led.count, "partition")) but does not respond.",
+                    evidence: abbreviatedList(led), remedies: restore(orWait: .waitForElection)
+                ).about(partitions: led),
+                HealthFinding(
+                    .warning, .stalledFollower,
+                    "Broker \(id.rawValue) does not respond but is still in the ISR, so consumers and writes with "
+                        + "acks=all may be waiting for it.", evidence: abbreviatedList(followed),
+                    remedies: restore(orWait: .waitForISRShrink)
+                ).about(partitions: followed),
+            ].filter { !$0.partitions.isEmpty }
+        }
+    }
+
+    // MARK: Replicas
+
+    /// Reports each slow disk or link once, although several leaders may have observed it.
+    var slowReplicaFindings: [HealthFinding] {
+        var subjects: Set<String> = []
+        return observedNodes.flatMap { node in
+            node.slowReplicas.compactMap { slow -> HealthFinding? in
+                let id = slow.broker.rawValue
+                let subject =
+                    slow.path.map { "The disk of \($0) on broker \(id)" }
+                    ?? "The network link to broker \(id)"
+                guard subjects.insert(subject).inserted else { return nil }
+                return HealthFinding(
+                    .warning, .slowReplica, "\(subject) is slow.",
+                    evidence:
+                        "its replicas acknowledge the records of broker \(node.id.rawValue) in "
+                        + "\(slow.latency.inMilliseconds) ms, and the other replicas in "
+                        + "\(slow.reference.inMilliseconds) ms",
+                    remedies: [slow.path == nil ? .checkSlowLink : .checkSlowDisk]
+                ).about(broker: slow.broker)
+            }
+        }
+    }
+
+    /// Reports the replicas that are out of sync, by broker, and the partitions that reject writes because of them.
+    var underReplicationFindings: [HealthFinding] {
+        let serving = Set(brokers.filter { !$0.isFenced }.map(\.id))
+        var outOfSync: [BrokerID: [PartitionObservation]] = [:]
+        var (belowMinimum, awaitingCopy): ([TopicPartition], [TopicPartition]) = ([], [])
+        var missing: Set<BrokerID> = []
+        for partition in partitions
+        where partition.leader != .none && partition.inSyncReplicas.count < partition.replicas.count
+        {
+            // A running replica that a reassignment is adding is expected to lag.
+            let absent = partition.replicas.filter {
+                !partition.inSyncReplicas.contains($0)
+                    && !(partition.addingReplicas.contains($0) && serving.contains($0))
+            }
+            for replica in absent { outOfSync[replica, default: []].append(partition) }
+            guard partition.inSyncReplicas.count < partition.requiredInSync else { continue }
+            // A reassignment that adds replicas can raise the required ISR size before the new replicas are in sync.
+            if absent.isEmpty {
+                awaitingCopy.append(partition.name)
+            } else {
+                belowMinimum.append(partition.name)
+            }
+            missing.formUnion(absent)
+        }
+        let stopped = missing.filter { broker($0)?.reachability != .reachable }.sorted()
+        let replace: [Remedy] = stopped.isEmpty ? [] : [.replaceBrokers(stopped)]
+        return outOfSync.sorted { $0.key < $1.key }.map { underReplicationFinding($1, on: $0) }
+            + belowMinISRFindings(belowMinimum, remedies(toRestore: missing.sorted()) + replace)
+            + belowMinISRFindings(awaitingCopy, [.waitForReassignment])
+    }
+
+    private func belowMinISRFindings(_ names: [TopicPartition], _ remedies: [Remedy])
+        -> [HealthFinding]
+    {
+        guard !names.isEmpty else { return [] }
+        let groups =
+            " Consumer groups on the affected partitions of __consumer_offsets can neither rebalance nor commit "
+            + "offsets."
+        return [
+            HealthFinding(
+                .error, .belowMinISR,
+                "\(counted(names.count, "partition", "rejects", "reject")) writes with acks=all."
+                    + (names.contains { $0.topic == "__consumer_offsets" } ? groups : ""),
+                evidence:
+                    "\(abbreviatedList(names)): fewer replicas in sync than min.insync.replicas",
+                remedies: remedies + [.lowerMinInSync]
+            ).about(partitions: names)
+        ]
+    }
+
+    private func underReplicationFinding(_ affected: [PartitionObservation], on id: BrokerID)
+        -> HealthFinding
+    {
+        let directories = observedNodes.first { $0.id == id }?.directories ?? []
+        let cause: String
+        var remedies = remedies(toRestore: [id])
+        if broker(id) == nil {
+            cause = "broker \(id.rawValue) is not in the cluster"
+            remedies += self.remedies(toReplace: id)
+        } else if let broker = broker(id), broker.isFenced {
+            let state = broker.reachability == .reachable ? "fenced" : "down or starting"
+            cause = "broker \(id.rawValue) is \(state)"
+        } else if directories.contains(where: { $0.state == .offline }),
+            affected.contains(where: { $0.offlineReplicas.contains(id) })
+        {
+            cause = "a log directory of broker \(id.rawValue) has failed"
+            remedies = [.repairDirectory(of: id), .replaceDirectory]
+        } else {
+            cause = "broker \(id.rawValue) is running but lags behind the partition leaders"
+            remedies = [.waitForFollower(id)]
+        }
+        let names = affected.map(\.name)
+        return HealthFinding(
+            .warning, .underReplicated,
+            "\(counted(names.count, "partition", "is", "are")) under-replicated because \(cause).",
+            evidence: abbreviatedList(names), remedies: remedies
+        ).about(partitions: names)
+    }
+}

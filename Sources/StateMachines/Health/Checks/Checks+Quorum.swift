@@ -1,0 +1,178 @@
+package import Model
+
+/// The checks of the metadata quorum.
+extension ClusterObservations {
+    /// The quorum, or nil if it has no working leader or could not be described.
+    package var activeQuorum: QuorumObservation? { quorum.isLost ? nil : quorum.described }
+
+    /// The voters that have not fetched recently or whose broker is down. The second condition detects a node that was
+    /// just killed, whose last fetch is still recent.
+    package var absentVoters: [BrokerID] {
+        guard let active = activeQuorum else { return [] }
+        let silent = active.absentVoters
+        return active.voters.map(\.id).filter { id in
+            if case .down? = broker(id)?.reachability, id != active.leader { return true }
+            return silent.contains(id)
+        }
+    }
+
+    /// The voters that could not help to commit a record, because they are absent or do not catch up.
+    package var inactiveVoters: Set<BrokerID> {
+        Set(absentVoters).union(activeQuorum?.laggingVoters.map(\.id) ?? [])
+    }
+
+    /// Returns the remedies for controllers that do not fetch. Dedicated controllers are not probed.
+    private func remedies(toRestoreVoters ids: Set<BrokerID>) -> [Remedy] {
+        let running = ids.filter { broker($0)?.reachability == .reachable }
+        let others = ids.subtracting(running).sorted()
+        return (others.isEmpty && !running.isEmpty ? [] : [.startControllers(others)])
+            + (running.isEmpty ? [] : [.examineRunningNodes(running.sorted())])
+    }
+
+    /// Reports a quorum that has no leader, and lists the nodes that are unavailable.
+    var quorumLossFindings: [HealthFinding] {
+        guard quorum.isLost else { return [] }
+        var evidence: [String] = []
+        var absent: Set<BrokerID> = []
+        for broker in brokers {
+            guard let state = broker.unavailableReason else { continue }
+            evidence.append("node \(broker.id.rawValue) (\(broker.address)) \(state)")
+            absent.insert(broker.id)
+        }
+        if let described = quorum.described {
+            let voters = described.absentVoters
+            absent.formUnion(voters)
+            evidence.append("\(voters.count) of \(described.voters.count) voters do not fetch")
+        } else {
+            evidence.append("no active controller responded to DescribeQuorum")
+        }
+        // Nodes with expired certificates cannot connect to each other, but their metadata is intact.
+        let remedies: [Remedy] =
+            observedNodes.contains(where: \.hasExpiredCertificate)
+            ? [.restartWithRenewedCertificate]
+            : remedies(toRestoreVoters: absent) + [.recoverQuorum]
+        return [
+            HealthFinding(
+                .error, .quorumMajority,
+                "The metadata quorum has no leader: topics cannot be created or changed, and "
+                    + "failed partition leaders are not replaced.",
+                evidence: evidence.joined(separator: "; "), remedies: remedies)
+        ]
+    }
+
+    /// Reports the voters of a working quorum that do not count towards its majority, and an unsuitable size.
+    var voterFindings: [HealthFinding] {
+        guard let active = activeQuorum else { return [] }
+        let (count, replaced) = (active.voters.count, active.replacedVoters)
+        let activeCount = count - inactiveVoters.count
+        let risk = activeCount > active.majority ? "" : " One more failure will stop the quorum."
+        let tally =
+            "\(activeCount) of \(count) voters are active, and \(active.majority) are needed"
+        var findings = replaced.map { voter in
+            HealthFinding(
+                .warning, .voterReplaced,
+                "Node \(voter.id.rawValue) has a new disk, so it is an observer and no longer votes.\(risk)",
+                evidence: "the voter has the former directory ID \(voter.directoryID); \(tally)",
+                remedies: [.replaceVoter(voter.id, oldDirectory: voter.directoryID)])
+        }
+        let absent = Set(absentVoters).subtracting(replaced.map(\.id))
+        if !absent.isEmpty {
+            findings.append(
+                HealthFinding(
+                    .warning, .quorumMajority,
+                    "Controller \(brokerIDList(absent)) is not fetching from the quorum leader.\(risk)",
+                    evidence: tally, remedies: remedies(toRestoreVoters: absent)))
+        }
+        findings += active.laggingVoters.map { voter in
+            HealthFinding(
+                .warning, .voterBehind,
+                "Controller \(voter.id.rawValue) fetches from the quorum leader, but does not catch up with its log."
+                    + risk,
+                evidence:
+                    "the controller's log ends at offset \(voter.logEnd.rawValue), and the high watermark is "
+                    + "\(active.highWatermark.rawValue); \(tally)",
+                remedies: [.readLog(of: voter.id)])
+        }
+        guard count == 1 || count.isMultiple(of: 2) else { return findings }
+        return findings + [
+            HealthFinding(
+                .note, .quorumSize,
+                count == 1
+                    ? "The quorum is a single controller."
+                    : "An even number of voters tolerates no more failures than one voter fewer.",
+                evidence: tally, remedies: [.resizeQuorum(from: count)])
+        ]
+    }
+
+    // MARK: Agreement
+
+    /// Reports servers that disagree about the cluster (decision 0151). One server's response cannot show that another
+    /// server belongs to a different cluster, follows a different controller, or has a different metadata log.
+    var agreementFindings: [HealthFinding] {
+        let members = servers.filter { $0.clusterID == clusterID }
+        return [
+            foreignServerFinding, Self.quorumDisagreement(among: members),
+            Self.metadataDivergence(among: members),
+        ].compactMap { $0 }
+    }
+
+    /// Reports bootstrap servers that belong to another cluster. `listenerFindings` reports advertised addresses.
+    private var foreignServerFinding: HealthFinding? {
+        let advertised = brokers.filter { !$0.isFenced }.map(\.address)
+        let foreign = servers.filter {
+            $0.clusterID != clusterID && !advertised.contains($0.address)
+        }
+        guard !foreign.isEmpty else { return nil }
+        return HealthFinding(
+            .error, .clusterIDMismatch, "The bootstrap servers belong to different clusters.",
+            evidence: "this report describes cluster \(clusterID); "
+                + foreign.map { "\($0.address) belongs to cluster \($0.clusterID)" }
+                .joined(separator: "; "), remedies: [.correctBootstrapServers])
+    }
+
+    private static func quorumDisagreement(among servers: [ServerObservation]) -> HealthFinding? {
+        let quorums = servers.compactMap { server -> (address: String, summary: String)? in
+            guard let quorum = server.quorum, quorum.leader != .none else { return nil }
+            let summary =
+                "leader \(quorum.leader.rawValue), epoch \(quorum.epoch.rawValue), "
+                + "voters \(brokerIDList(Set(quorum.voters.map(\.id))))"
+            return (server.address, summary)
+        }
+        guard Set(quorums.map(\.summary)).count > 1 else { return nil }
+        return HealthFinding(
+            .error, .quorumDisagreement,
+            "The servers disagree about the metadata quorum: its leader keeps changing, or two quorums use "
+                + "the same cluster ID.",
+            evidence: quorums.map { "\($0.address): \($0.summary)" }.joined(separator: "; "),
+            remedies: [.compareQuorums])
+    }
+
+    /// Reports two servers whose metadata differs at the same offset.
+    package static func metadataDivergence(among servers: [ServerObservation]) -> HealthFinding? {
+        let reports = servers.compactMap(\.metadata)
+        for first in reports where first.offset >= .zero {
+            let other = reports.first { $0.offset == first.offset && $0.digest != first.digest }
+            guard let other else { continue }
+            return HealthFinding(
+                .error, .metadataDivergence,
+                "Nodes \(first.node.rawValue) and \(other.node.rawValue) have different metadata logs.",
+                evidence:
+                    "the nodes' topics or broker registrations differ at offset \(first.offset.rawValue), "
+                    + "possibly because most controllers were reformatted or restored from a backup",
+                remedies: [.compareMetadata])
+        }
+        return nil
+    }
+}
+
+extension BrokerObservation {
+    fileprivate var unavailableReason: String? {
+        if isFenced { return "is fenced" }
+        switch reachability {
+        case .down: return "is down or unreachable"
+        case .unresponsive: return "accepts connections but does not respond"
+        case .reachable, .notProbed, .advertisedAddressUnreachable, .otherCluster, .otherNode:
+            return nil
+        }
+    }
+}

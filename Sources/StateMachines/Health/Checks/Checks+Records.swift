@@ -1,0 +1,68 @@
+internal import Model
+
+/// The checks for records that are lost, missing or corrupt, or that a node has set aside.
+extension ClusterObservations {
+    var recordFindings: [HealthFinding] {
+        let nodes = observedNodes
+        let findings = nodes.flatMap { node in
+            node.setAside.filter { !$0.reportsDeletionHold }.map { finding($0, of: node.id) }
+        }
+        return (RecoveryConfirmation(nodes).finding.map { [$0] } ?? []) + findings
+    }
+
+    private func finding(_ summary: SetAsideSummary, of id: BrokerID) -> HealthFinding {
+        let named = summary.partitions
+        let hasUnlistedEntries = summary.entries > named.count
+        var finding = Self.finding(summary, onBroker: id)
+        if hasUnlistedEntries, finding.severity > .note {
+            finding.problem +=
+                " The broker lists only some partitions, so others may be affected too."
+        }
+        // Consumers read from the leader, so the missing or corrupt records of a follower only reduce the redundancy.
+        if finding.isOf(.missingRecords, .corruptRecords), !hasUnlistedEntries {
+            let followed = Set(partitions.filter { ![id, .none].contains($0.leader) }.map(\.name))
+            if followed.isSuperset(of: named) { finding.severity = .warning }
+        }
+        return finding.about(broker: hasUnlistedEntries ? id : nil, partitions: named)
+    }
+
+    private static func finding(_ summary: SetAsideSummary, onBroker id: BrokerID) -> HealthFinding
+    {
+        let broker = "Broker \(id.rawValue)"
+        let entries = "\(summary.entries) \(summary.entries == 1 ? "entry" : "entries")"
+        let evidence = "\(entries), \(summary.bytes) bytes: \(summary.examples)"
+        switch summary.impact {
+        case "lost":
+            return HealthFinding(
+                .error, .lostRecords,
+                "\(broker) leads partitions whose log files were missing at startup, so their records are lost.",
+                evidence: summary.examples, remedies: [.restoreBackup, .discardSetAside(on: id)])
+        case "missing":
+            return HealthFinding(
+                .error, .missingRecords,
+                "\(broker) lacks records, because segment files were deleted, emptied or shortened.",
+                evidence: summary.examples,
+                remedies: [.startOtherReplicas, .restoreFiles(of: id), .acceptLoss(on: id)])
+        case "corrupt":
+            return HealthFinding(
+                .error, .corruptRecords,
+                "\(broker) has corrupt records that it could not repair from another replica.",
+                evidence: summary.examples,
+                remedies: [.startOtherReplicas, .restoreFiles(of: id), .skipRecords])
+        case "no-loss":
+            return HealthFinding(
+                .note, .setAside, "\(broker) has set aside data that was repaired or superseded.",
+                evidence: evidence, remedies: [.listSetAside(on: id)])
+        case "possibly-committed":
+            return HealthFinding(
+                .note, .setAside,
+                "\(broker) has set aside records that may have been acknowledged to producers, which is normal "
+                    + "after a crash.", evidence: evidence, remedies: [.listSetAside(on: id)])
+        default:
+            return HealthFinding(
+                .warning, .setAside,
+                "\(broker) has set aside committed records, which may be missing from their partitions.",
+                evidence: evidence, remedies: [.listSetAside(on: id), .discardSetAside(on: id)])
+        }
+    }
+}

@@ -1,0 +1,70 @@
+internal import Model
+
+/// The checks of the settings that determine the number of replicas. A risk that the settings accept is a note.
+extension ClusterObservations {
+    var settingFindings: [HealthFinding] { excessiveSettingFindings + topicSettingFindings }
+
+    /// Reports broker configs that require more replicas than there are brokers. Fenced brokers count, because a
+    /// temporary outage does not justify a lower replication factor.
+    private var excessiveSettingFindings: [HealthFinding] {
+        let count = brokers.count
+        let hasOffsetsTopic = topics.contains { $0.name == "__consumer_offsets" }
+        return BrokerObservation.replicaSettingNames.sorted().compactMap { name in
+            let excessive = brokers.filter { $0.replicaSettings[name] ?? 0 > count }
+            guard let value = excessive.compactMap({ $0.replicaSettings[name] }).max() else {
+                return nil
+            }
+            // The other settings matter only to a cluster that uses transactions or share groups.
+            let blocksClients =
+                name == "default.replication.factor"
+                || name == "offsets.topic.replication.factor" && !hasOffsetsTopic
+            return HealthFinding(
+                blocksClients ? .error : .note, .replicationFactor,
+                "\(name) requires \(value) brokers, but only \(count) are registered.",
+                evidence: "as set on broker \(brokerIDList(excessive.map(\.id)))",
+                remedies: [.lowerReplicaSetting(name, to: count)])
+        }
+    }
+
+    private var topicSettingFindings: [HealthFinding] {
+        func note(
+            _ check: HealthCheck, _ verb: (String, String), _ problem: String,
+            where isAffected: (TopicObservation) -> Bool, remedy: (TopicObservation) -> Remedy
+        ) -> HealthFinding? {
+            let affected = topics.filter { !$0.partitions.isEmpty && isAffected($0) }
+            guard let first = affected.first else { return nil }
+            return HealthFinding(
+                .note, check, "\(counted(affected.count, "topic", verb.0, verb.1)) \(problem)",
+                evidence: abbreviatedList(affected.map(\.name)), remedies: [remedy(first)]
+            ).about(partitions: affected.flatMap(\.partitions).map(\.name))
+        }
+        let lowerMinimum = { (topic: TopicObservation) in
+            Remedy.setMinInSync(of: topic.name, to: max(1, topic.replicationFactor - 1))
+        }
+        return [
+            note(
+                .replicationFactor, ("has", "have"),
+                "a single replica: one broker failure causes an outage or loses data.",
+                where: { $0.replicationFactor == 1 && brokers.count > 1 },
+                remedy: { .addReplicas(to: $0.name, factor: min(3, brokers.count)) }),
+            note(
+                .minInSyncReplicas, ("has", "have"),
+                "a min.insync.replicas above the replication factor.",
+                where: { $0.minInSync > $0.replicationFactor }, remedy: lowerMinimum),
+            note(
+                .minInSyncReplicas, ("rejects", "reject"),
+                "writes with acks=all as soon as one broker is down.",
+                where: { $0.replicationFactor > 1 && $0.minInSync == $0.replicationFactor },
+                remedy: lowerMinimum),
+            note(
+                .uncleanElection, ("allows", "allow"),
+                "unclean leader election, which can lose acknowledged records.",
+                where: \.allowsUncleanElection, remedy: { .disableUncleanElection(of: $0.name) }),
+        ].compactMap { $0 }
+    }
+}
+
+extension TopicObservation {
+    fileprivate var replicationFactor: Int { partitions.map(\.replicas.count).min() ?? 0 }
+    fileprivate var minInSync: Int { partitions.first?.minInSync ?? 1 }
+}

@@ -1,0 +1,160 @@
+internal import Model
+
+extension ClusterObservations {
+    var tieredStorageFindings: [HealthFinding] {
+        observedNodes.flatMap { $0.loadingFindings + $0.hungUploadFindings + $0.failureFindings }
+    }
+}
+
+/// The checks of a broker's tiered partitions.
+extension NodeObservations {
+    /// The age at which a failed read is reported as a note instead of an error. Only a later successful read of the
+    /// same partition clears the failure, and such a read may never happen.
+    private static let recentReadFailureAge = Duration.minutes(5)
+
+    fileprivate var loadingFindings: [HealthFinding] {
+        let loading = tieredPartitions.filter { !$0.isMetadataLoaded && $0.describesRemoteLog }
+            .map(\.partition).sorted()
+        guard !loading.isEmpty else { return [] }
+        return [
+            HealthFinding(
+                .warning, .remoteMetadata,
+                "Broker \(id.rawValue) has not loaded the metadata of its remote segments, so it can "
+                    + "neither read nor upload segments.", evidence: abbreviatedList(loading),
+                remedies: [.explainRemoteMetadata]
+            ).about(partitions: loading)
+        ]
+    }
+
+    /// Reports uploads that neither fail nor make progress.
+    fileprivate var hungUploadFindings: [HealthFinding] {
+        let hung = tieredPartitions.filter(\.hasHungUpload)
+        guard let longest = hung.compactMap(\.uploadStall).max() else { return [] }
+        let names = hung.map(\.partition).sorted()
+        return [
+            HealthFinding(
+                .warning, .remoteUpload,
+                "An upload of broker \(id.rawValue) hangs. The segments stay on its disk.",
+                evidence: "\(abbreviatedList(names)); no progress for \(longest.rounded)",
+                remedies: [.checkStore]
+            ).about(partitions: names)
+        ]
+    }
+
+    /// Reports the failed operations, with one finding for each operation and cause.
+    fileprivate var failureFindings: [HealthFinding] {
+        let failures = tieredPartitions.flatMap { status in
+            status.failures.map { (partition: status.partition, failure: $0) }
+        }
+        return TieredPartitionStatus.Operation.allCases.flatMap { operation in
+            let byCause = Dictionary(
+                grouping: failures.filter { $0.failure.operation == operation }, by: \.failure.cause
+            )
+            return byCause.sorted { $0.key < $1.key }.compactMap { _, entries in
+                entries.map(\.failure).min { $0.age < $1.age }.map {
+                    finding($0, in: entries.map(\.partition).sorted())
+                }
+            }
+        }
+    }
+
+    private func finding(_ failure: TieredPartitionStatus.Failure, in names: [TopicPartition])
+        -> HealthFinding
+    {
+        let (cause, remedies) = explanation(ofCause: failure.cause, in: names[0].topic)
+        let kind: (severity: HealthFinding.Severity, check: HealthCheck)
+        let problem: String
+        switch failure.operation {
+        case .upload:
+            kind = (.warning, .remoteUpload)
+            problem = "cannot upload segments, because \(cause). The segments stay on its disk."
+        case .read:
+            kind = (failure.age < Self.recentReadFailureAge ? .error : .note, .remoteRead)
+            problem = "could not read remote segments, because \(cause)."
+        case .delete:
+            kind = (.warning, .remoteDelete)
+            problem = "cannot delete remote segments, because \(cause)."
+        case .lead:
+            kind = (.error, .remoteLead)
+            problem =
+                "cannot start to lead, because \(cause). Its log may end below the remote segments, so "
+                + "the partitions are unavailable."
+        case .configure:
+            kind = (.error, .remoteConfigure)
+            problem =
+                "has replicas of tiered topics, but \(cause). It can neither serve nor copy remote records, "
+                + "and uploads no segments."
+        case .enable:
+            kind = (.warning, .remoteEnable)
+            problem =
+                "has remote records, but \(cause). Retention deletes nothing, and new replicas cannot start."
+        case .follow:
+            kind = (.warning, .remoteFollow)
+            problem =
+                "cannot start to replicate from tiered storage, because \(cause). Its replicas stay out of "
+                + "the ISR."
+        case .restore:
+            kind = (.error, .remoteRestore)
+            problem =
+                "cannot restore its lost producer snapshots, because \(cause). It rejects read_committed "
+                + "fetches and uploads no segments."
+        }
+        // Wrong credentials never recover by themselves, and they also fail every read of remote records.
+        let lacksCredentials = ["access-denied", "missing-credentials"].contains(failure.cause)
+        return HealthFinding(
+            lacksCredentials && kind.severity == .warning ? .error : kind.severity, kind.check,
+            "Broker \(id.rawValue) \(problem)",
+            evidence: "\(abbreviatedList(names)); \(failure.age.rounded) ago: \(failure.message)",
+            remedies: remedies
+        ).about(partitions: names)
+    }
+
+    private func explanation(ofCause cause: String, in topic: Identifier)
+        -> (cause: String, remedies: [Remedy])
+    {
+        switch cause {
+        case "access-denied":
+            ("the object store rejects its credentials", [.correctStoreCredentials])
+        case "missing-credentials":
+            ("it has found no credentials for the object store", [.provideStoreCredentials])
+        case "missing-bucket":
+            (
+                "the bucket or directory does not exist, or lacks the cluster's objects",
+                [.correctStoreLocation]
+            )
+        case "unavailable": ("the object store is unavailable", [.checkStore])
+        case "not-configured": ("no object store is configured", [.configureStore])
+        case "topic-not-tiered":
+            (
+                "their topic does not enable tiered storage",
+                [.enableTiering(of: topic), .deleteRemoteRecords]
+            )
+        case "missing-object": ("an object is missing", [.restoreObjects, .skipRecords])
+        case "corrupt-object":
+            ("an object is corrupt or truncated", [.restoreObjects, .skipRecords])
+        case "encryption": ("an encryption key is missing or wrong", [.listEncryptionKeys])
+        case "foreign-bucket":
+            ("another cluster uses the same bucket and prefix", [.separatePrefixes])
+        case "metadata":
+            (
+                "the topic __remote_log_metadata is unavailable or incomplete",
+                [.explainRemoteMetadata]
+            )
+        case "local-log": ("a local segment cannot be read", [.readLog(of: id)])
+        default: ("the object store rejects its requests", [.correctStoreRequest])
+        }
+    }
+}
+
+extension TieredPartitionStatus {
+    /// The time for which an upload may make no progress, in addition to the time for transferring the segment.
+    private static let uploadStallMax = Duration.seconds(20)
+    /// The lowest expected transfer rate. A broker cannot observe the progress of the transfer of one object.
+    private static let bytesPerSecondMin: Int64 = 4 << 20
+
+    fileprivate var hasHungUpload: Bool {
+        guard let uploadStall else { return false }
+        let segmentBytes = max(uploadLagBytes, 0) / max(uploadLagSegments, 1)
+        return uploadStall >= Self.uploadStallMax + .seconds(segmentBytes / Self.bytesPerSecondMin)
+    }
+}

@@ -1,0 +1,122 @@
+package import Model
+
+/// The health of a cluster. Every tool, page and metric that judges a cluster shows a part of this value.
+package struct HealthReport: Sendable {
+    /// All findings, the most severe first, and causes before their consequences.
+    package let findings: [HealthFinding]
+    package let verdict: HealthVerdict
+    /// The number of further voter failures that the quorum survives, or nil if the quorum is lost or unknown.
+    package let quorumTolerance: Int?
+    /// The lowest tolerance of any partition, or nil if there is no partition or the metadata is stale.
+    package let partitionTolerance: FailureTolerance?
+
+    /// Runs all checks. This initializer is the health model.
+    package init(_ cluster: ClusterObservations) {
+        // The order is causal. It decides the order of findings of equal severity.
+        let checks: [[HealthFinding]] = [
+            cluster.certificateFindings, cluster.quorumLossFindings, cluster.listenerFindings,
+            cluster.agreementFindings, cluster.brokerProblemFindings, cluster.diskFindings,
+            cluster.slowReplicaFindings, cluster.voterFindings, cluster.leaderlessFindings,
+            cluster.unresponsiveReplicaFindings,
+            cluster.underReplicationFindings, cluster.recordFindings, cluster.tieredStorageFindings,
+            cluster.failingRequestFindings, cluster.settingFindings, cluster.clockFindings,
+            cluster.missingObservationFindings,
+        ]
+        findings = checks.flatMap { $0 }.mostSevereFirst
+        verdict = HealthVerdict(findings)
+        quorumTolerance = cluster.activeQuorum.map {
+            max(0, $0.voters.count - cluster.inactiveVoters.count - $0.majority)
+        }
+        let unresponsive = cluster.unresponsiveBrokers
+        let tolerances = cluster.partitions.map { FailureTolerance(of: $0, without: unresponsive) }
+        partitionTolerance =
+            cluster.quorum.isLost
+            ? nil : tolerances.first.map { tolerances.reduce($0) { $0.lowered(to: $1) } }
+    }
+
+    /// The findings that make the cluster other than healthy.
+    package var problems: [HealthFinding] { findings.filter { $0.severity > .note } }
+
+    /// Returns the finding for a cluster in which no server responds.
+    ///
+    /// - Parameter isFrozen: True if all servers have accepted their connections.
+    package static func noResponseFinding(isFrozen: Bool, evidence: String, remedy: Remedy)
+        -> HealthFinding
+    {
+        HealthFinding(
+            .error, .noBroker,
+            isFrozen
+                ? "No broker responds, although connections are accepted: the server is frozen, "
+                    + "overloaded or not a Kafka broker."
+                : "No broker is reachable.", evidence: evidence, remedies: [remedy])
+    }
+}
+
+/// The number of further failures of its in-sync replicas that a partition survives.
+package struct FailureTolerance: Hashable, Sendable {
+    /// The failures after which the partition still accepts writes with `acks=all`.
+    package let writes: Int
+    /// The failures after which a running replica still has all committed records.
+    package let records: Int
+
+    /// Returns the lower of the two values of each number.
+    fileprivate func lowered(to other: FailureTolerance) -> FailureTolerance {
+        FailureTolerance(writes: min(writes, other.writes), records: min(records, other.records))
+    }
+}
+
+extension FailureTolerance {
+    /// - Parameter unresponsive: The brokers that do not count, although the ISR may still list them.
+    package init(of partition: PartitionObservation, without unresponsive: Set<BrokerID>) {
+        let isLed = partition.leader != .none
+        let copies = isLed ? partition.inSyncReplicas.count { !unresponsive.contains($0) } : 0
+        // An unknown minimum must not be mistaken for a low minimum.
+        writes = partition.minInSync == nil ? 0 : max(0, copies - partition.requiredInSync)
+        records = max(0, copies - 1)
+    }
+}
+
+extension ClusterObservations {
+    /// Reports the parts of the cluster that were not observed, so that silence is not mistaken for health.
+    fileprivate var missingObservationFindings: [HealthFinding] {
+        var findings: [HealthFinding] = []
+        if let topicsFailure {
+            findings.append(
+                HealthFinding(
+                    .error, .topicsUnknown,
+                    "The topics could not be listed, so their partitions were not checked.",
+                    evidence: topicsFailure, remedies: [.repeatAfterOtherFindings]))
+        }
+        if case .unknown(let reason) = quorum, observingNode == nil {
+            findings.append(
+                HealthFinding(
+                    .warning, .quorumUnknown, "The metadata quorum was not examined.",
+                    evidence: reason, remedies: [.repeatWithPermission]))
+        }
+        // Other checks report the brokers that are fenced or that the observer cannot reach.
+        let expected = brokers.filter {
+            !$0.isFenced && [.reachable, .notProbed].contains($0.reachability)
+        }
+        for id in observingNode.map({ [$0] }) ?? expected.map(\.id) {
+            guard let gap = missingObservation(of: id) else { continue }
+            findings.append(
+                HealthFinding(
+                    .warning, .brokerUnknown,
+                    "The disks, certificates and records of node \(id.rawValue) were not fully examined.",
+                    evidence: gap, remedies: [.repeatWithPermission, .readLog(of: id)]
+                ).about(broker: id))
+        }
+        return findings
+    }
+
+    private func missingObservation(of id: BrokerID) -> String? {
+        switch nodes[id] {
+        case nil: "the node was not queried"
+        case .failed(let reason): reason
+        case .observed(let node):
+            node.directories.first { $0.state == .online && $0.bytes == nil }.map {
+                "the free space of \($0.path) could not be measured"
+            }
+        }
+    }
+}

@@ -1,0 +1,164 @@
+public import Model
+package import TextFormats
+
+/// The result of a check: a problem, its evidence and its remedies.
+public struct HealthFinding: Hashable, Sendable {
+    public enum Severity: String, Hashable, Sendable, Comparable, CaseIterable {
+        /// The finding is informational, or describes a risk that the configuration accepts.
+        case note
+        /// Clients succeed, but redundancy is missing, a failure is coming, or something could not be observed.
+        case warning
+        /// Clients fail, or acknowledged records are missing.
+        case error
+
+        public static func < (a: Severity, b: Severity) -> Bool {
+            allCases.prefix { $0 != b }.contains(a)
+        }
+    }
+
+    public var severity: Severity
+    /// The identifier of the check, for use in scripts.
+    public let check: String
+    public internal(set) var problem: String
+    public let evidence: String
+    /// The alternative actions. The actions that keep all data come first.
+    package let remedies: [Remedy]
+    /// The broker on which every replica may be affected, if there is such a broker.
+    public private(set) var broker: BrokerID?
+    /// The affected partitions, as far as they are known.
+    public private(set) var partitions: [TopicPartition] = []
+    /// The time at which a risk is expected to become a failure.
+    public private(set) var deadline: Timestamp?
+
+    private init(
+        _ severity: Severity, id: String, _ problem: String, evidence: String, remedies: [Remedy]
+    ) {
+        (self.severity, check, self.problem, self.evidence) = (severity, id, problem, evidence)
+        self.remedies = remedies.filter { !$0.discardsData } + remedies.filter(\.discardsData)
+    }
+
+    init(
+        _ severity: Severity, _ check: HealthCheck, _ problem: String, evidence: String,
+        remedies: [Remedy]
+    ) {
+        self.init(severity, id: check.rawValue, problem, evidence: evidence, remedies: remedies)
+    }
+
+    package init(
+        _ severity: Severity, progress check: ProgressCheck, _ problem: String, evidence: String,
+        remedies: [Remedy]
+    ) {
+        self.init(severity, id: check.rawValue, problem, evidence: evidence, remedies: remedies)
+    }
+
+    /// Creates a finding about a configuration file or a planned migration, whose remedy is a correction of a setting.
+    public init(
+        _ severity: Severity, _ check: String, _ problem: String, evidence: String, remedy: String
+    ) {
+        self.init(
+            severity, id: check, problem, evidence: evidence, remedies: [.keepingData(remedy)])
+    }
+
+    /// Returns the finding with the broker and the partitions that it concerns.
+    func about(broker: BrokerID? = nil, partitions: [TopicPartition] = []) -> HealthFinding {
+        var finding = self
+        (finding.broker, finding.partitions) = (broker, partitions)
+        return finding
+    }
+
+    func due(at deadline: Timestamp?) -> HealthFinding {
+        var finding = self
+        finding.deadline = deadline
+        return finding
+    }
+
+    package func isOf(_ checks: HealthCheck...) -> Bool {
+        checks.contains { $0.rawValue == check }
+    }
+
+    /// True if the finding reports that something could not be observed.
+    package var reportsMissingObservation: Bool {
+        isOf(.quorumUnknown, .brokerUnknown) || check == ProgressCheck.selfAssigned.rawValue
+    }
+
+    /// Returns the finding with only the `examined` partitions, whose replicas are on `hosts`. Returns nil if the
+    /// finding cannot affect these partitions. A finding about the whole cluster affects them only if it is an error.
+    package func narrowed(to examined: Set<TopicPartition>, on hosts: Set<BrokerID>)
+        -> HealthFinding?
+    {
+        if broker == nil, partitions.isEmpty { return severity == .error ? self : nil }
+        let affected = partitions.filter(examined.contains)
+        guard !affected.isEmpty || broker.map(hosts.contains) == true else { return nil }
+        return about(broker: broker, partitions: affected)
+    }
+
+    /// All remedies as one text.
+    public var remedy: String { remedies.map(\.description).joined(separator: "; ") }
+
+    public var lines: [String] {
+        ["\(severity.rawValue): \(problem) [\(check)]", "    evidence: \(evidence)"]
+            + remedies.map { "    remedy:   \($0)" }
+    }
+
+    /// The finding as the tools print it with `--json`.
+    package var json: JSONValue {
+        [
+            "severity": severity.rawValue, "check": check, "what": problem, "evidence": evidence,
+            "remedy": remedy, "remedies": remedies.map(\.json), "deadline": deadline,
+        ]
+    }
+}
+
+extension [HealthFinding] {
+    /// For each check, the checks whose findings can be its cause although they are less severe.
+    private static let milderCauses: [HealthCheck: [HealthCheck]] = [
+        .belowMinISR: [.fencedBroker, .underReplicated], .leaderless: [.fencedBroker],
+    ]
+
+    /// The findings by descending severity, except that a cause precedes its consequence. Findings of equal severity
+    /// keep their order.
+    package var mostSevereFirst: [HealthFinding] {
+        var rest = HealthFinding.Severity.allCases.reversed().flatMap { severity in
+            filter { $0.severity == severity }
+        }
+        var ordered: [HealthFinding] = []
+        while let next = rest.first {
+            let causes = HealthCheck(rawValue: next.check).flatMap { Self.milderCauses[$0] } ?? []
+            let cause = rest.firstIndex { finding in causes.contains { finding.isOf($0) } }
+            ordered.append(rest.remove(at: cause ?? 0))
+        }
+        return ordered
+    }
+}
+
+/// The overall state of a cluster, which follows from its findings alone.
+package enum HealthVerdict: String, Sendable {
+    case healthy
+    /// No problem was found, but a part of the cluster could not be observed.
+    case unverified
+    /// Clients succeed, but redundancy is missing or a failure is coming.
+    case degraded
+    /// Clients fail, or acknowledged records are missing.
+    case unavailable
+
+    package init(_ findings: [HealthFinding]) {
+        let problems = findings.filter { $0.severity > .note }
+        self =
+            if problems.contains(where: { $0.severity == .error }) {
+                .unavailable
+            } else if problems.isEmpty {
+                .healthy
+            } else {
+                problems.allSatisfy(\.reportsMissingObservation) ? .unverified : .degraded
+            }
+    }
+
+    /// The exit code of `status` and `doctor`. Exit code 1 means that the tool could not run its checks.
+    package var exitCode: Int32 {
+        switch self {
+        case .healthy: 0
+        case .unverified, .degraded: 2
+        case .unavailable: 3
+        }
+    }
+}

@@ -1,0 +1,130 @@
+package import Model
+
+/// The remedies for transactions and consumer groups.
+extension Remedy {
+    // MARK: Transactions
+
+    /// Flink and similar systems keep a transaction open from one checkpoint to the next. A job that is restored from a
+    /// checkpoint commits the transactions of that checkpoint, and never writes their records again.
+    package static func letApplicationCommit(within remaining: Duration?) -> Remedy {
+        .keepingData(
+            "let the application commit: wait for its next checkpoint if it is running, or restart it from its latest "
+                + "checkpoint or savepoint, as a stopped Flink job requires"
+                + (remaining.map { ", within the \($0.rounded) until the transaction times out" }
+                    ?? ""))
+    }
+
+    private static let abortedRecords =
+        "the transaction's records, even if a checkpoint of the application already counts them as written"
+
+    package static func terminateTransaction(_ id: Identifier) -> Remedy {
+        .discarding(
+            abortedRecords,
+            "if the application will not return, wait for the timeout or abort the transaction",
+            run: "martlet transactions forceTerminateTransaction "
+                + id.formattedAsShellOption("transactionalId"))
+    }
+
+    package static func findHangingTransaction(in topic: Identifier) -> Remedy {
+        .keepingData(
+            "check whether the transaction hangs, or whether its application can still commit it",
+            run: "martlet transactions find-hanging \(topic.formattedAsShellOption("topic"))")
+    }
+
+    package static func abortHangingTransaction(in partition: TopicPartition, from start: Int64)
+        -> Remedy
+    {
+        .discarding(
+            abortedRecords, "only if the transaction hangs, abort it",
+            run: "martlet transactions abort \(partition.topic.formattedAsShellOption("topic")) "
+                + "--partition \(partition.partition) --start-offset \(start)")
+    }
+
+    package static func identifyTransaction(in partition: TopicPartition) -> Remedy {
+        .keepingData(
+            "identify the transaction, as a user who has the ACL Read on the topic",
+            run: "martlet transactions describe-producers "
+                + "\(partition.topic.formattedAsShellOption("topic")) --partition \(partition.partition)"
+        )
+    }
+
+    // MARK: Groups
+
+    package static func explainGroup(_ id: Identifier?) -> Remedy {
+        .keepingData(
+            "examine a specific group", run: "martlet explain group \(id?.shellOperand ?? "NAME")")
+    }
+
+    package static func restoreCoordinator(_ partition: TopicPartition?) -> Remedy {
+        guard let partition else {
+            return .keepingData(
+                "find out why the topic __consumer_offsets is missing or has no leaders",
+                run: "martlet doctor")
+        }
+        return .keepingData("restore the leader of \(partition), which is the group's coordinator")
+    }
+
+    package static let createSourceTopics = keepingData(
+        "create the topology's source topics; martlet streams-groups --describe shows the group")
+
+    package static let unblockMember = keepingData(
+        "a member continues only when its application polls, so unblock or restart the application; the "
+            + "coordinator removes the member after max.poll.interval.ms")
+
+    package static func listRebalances(of group: Identifier) -> Remedy {
+        .keepingData(
+            "list the rebalances",
+            run:
+                "martlet consumer-groups --describe \(group.formattedAsShellOption("group")) --history"
+        )
+    }
+
+    package static let stabilizeMembers = keepingData(
+        "if members time out, check their processes, session.timeout.ms and max.poll.interval.ms; if they "
+            + "restart, set group.instance.id")
+
+    package static let raiseRetention = keepingData(
+        "consumers continue according to auto.offset.reset; raise the topic's retention, or keep the group running"
+    )
+
+    package static func rewindGroup(_ group: Identifier) -> Remedy {
+        .keepingData(
+            "stop the group's consumers, and let them read the topics again, which repeats records",
+            run: "martlet consumer-groups --reset-offsets \(group.formattedAsShellOption("group")) "
+                + "--all-topics --to-earliest --execute")
+    }
+
+    package static let startConsumers = keepingData("start the group's consumers")
+
+    package static let deleteGroup = discarding(
+        "the group's committed offsets", "delete the group if it is no longer needed")
+
+    /// Flink, Spark and similar systems assign partitions themselves, keep their positions in their own checkpoints,
+    /// and commit offsets only at a checkpoint or not at all.
+    package static func observeUntilCheckpoint(_ group: Identifier) -> Remedy {
+        .keepingData(
+            "check the job in its own system, such as Flink or Spark, which commits offsets only at checkpoints; or "
+                + "watch the group for longer than the checkpoint interval",
+            run: "martlet explain group --observe 600 \(group.shellOperand)")
+    }
+
+    package static let addConsumers = keepingData(
+        "check the group's consumers, and add consumers if they are busy")
+
+    package static let subscribeAgain = keepingData("subscribe to these topics again")
+
+    package static let deleteOffsets = discarding(
+        "the group's positions in these partitions",
+        "if the group no longer reads these topics, run martlet consumer-groups --delete-offsets")
+
+    package static let checkBlockedMember = keepingData(
+        "check whether the member is blocked, fails on one record, or commits rarely")
+
+    package static let waitForMember = keepingData("wait, or add consumers to catch up sooner")
+
+    package static let checkSkewedMember = keepingData(
+        "check the member's host, and whether a few keys send most records to its partitions")
+
+    package static let speedUpMembers = keepingData(
+        "make the processing faster, or add consumers; each partition has at most one consumer")
+}

@@ -1,0 +1,206 @@
+internal import Model
+
+/// The remedies for nodes, the quorum and disks.
+extension Remedy {
+    // MARK: Processes
+
+    static func startBrokers(_ ids: [BrokerID]) -> Remedy {
+        .keepingData(
+            "start broker \(brokerIDList(ids)); if it exits or does not join, read its log")
+    }
+
+    static func startBrokersUnlessRunning(_ ids: [BrokerID]) -> Remedy {
+        .keepingData(
+            "check whether the process is running; start broker \(brokerIDList(ids)) if it is not, and "
+                + "otherwise read its log")
+    }
+
+    static func examineRunningNodes(_ ids: [BrokerID]) -> Remedy {
+        .keepingData(
+            "node \(brokerIDList(ids)) is running, so fix its other findings, or read its log and check its "
+                + "disks and its network path to the other nodes")
+    }
+
+    static func restartFrozenBrokers(_ ids: [BrokerID]) -> Remedy {
+        .keepingData(
+            "check the process of broker \(brokerIDList(ids)), its log and its disks, and restart the broker "
+                + "if it does not recover")
+    }
+
+    static func readLog(of id: BrokerID) -> Remedy {
+        .keepingData("read the log of node \(id.rawValue), and check its disks")
+    }
+
+    static func replaceBrokers(_ ids: [BrokerID]) -> Remedy {
+        .keepingData(
+            "if it is permanently lost, replace broker \(brokerIDList(ids)) with a newly formatted node that has "
+                + "the same node ID, which then copies the records from the leaders")
+    }
+
+    static func decommission(_ id: BrokerID) -> Remedy {
+        .keepingData(
+            "if the broker will not return, copy its replicas to the other brokers",
+            run: "martlet cluster decommission --id \(id.rawValue)")
+    }
+
+    static let stopDuplicate = keepingData(
+        "stop the second process; to run that process as a new broker, give it its own node.id and newly "
+            + "formatted log directories")
+
+    // MARK: Connections
+
+    private static let quorumHint =
+        "a broker serves only after it has registered with a controller, so if its process is running, read the "
+        + "quorumUnavailable events in its log"
+
+    package static let resumeFrozenServers = keepingData(
+        "resume or restart the broker's process, or list more brokers in --bootstrap-server; \(quorumHint)"
+    )
+
+    /// - Parameter wasAccepted: True if a server has accepted the connection, so that security settings may be wrong.
+    package static func reachServers(wasAccepted: Bool) -> Remedy {
+        let security =
+            "; a SASL or TLS listener also requires security.protocol in the client configuration"
+        return .keepingData(
+            "check the host and port, list the other brokers in --bootstrap-server or MARTLET_BOOTSTRAP_SERVER, "
+                + "or start the brokers (`martlet up` starts a local cluster); \(quorumHint)"
+                + (wasAccepted ? security : ""))
+    }
+
+    static func advertiseReachableAddress(of id: BrokerID) -> Remedy {
+        .keepingData(
+            "set advertised.listeners of broker \(id.rawValue) to an address that this machine reaches, or "
+                + "publish or open the broker's port")
+    }
+
+    static func advertiseOwnAddress(of id: BrokerID) -> Remedy {
+        .keepingData(
+            "correct advertised.listeners of broker \(id.rawValue); brokers that share a host need different ports"
+        )
+    }
+
+    static func connectToControllers(_ id: BrokerID) -> Remedy {
+        .keepingData(
+            "check the network from broker \(id.rawValue) to the controller listeners, and read its log"
+        )
+    }
+
+    static let correctBootstrapServers = keepingData(
+        "correct the list of bootstrap servers, or find out which node was formatted with a new cluster ID"
+    )
+
+    static func renewCertificate(of listener: String, on id: BrokerID) -> Remedy {
+        let setting = Identifier("listener.name.\(listener.lowercased()).ssl.keystore.location")
+        return .keepingData(
+            "write a renewed certificate to the key store of node \(id.rawValue), and load it without a restart",
+            run: "martlet configs --alter --entity-type brokers --entity-name \(id.rawValue) "
+                + "\(setting.formattedAsShellOption("add-config"))=KEYSTORE")
+    }
+
+    static let restartWithRenewedCertificate = keepingData(
+        "if the cluster no longer accepts commands, renew the key stores and trust stores of all nodes, and then "
+            + "restart the nodes; their data is intact")
+
+    static let synchronizeClocks = keepingData("synchronize both clocks with NTP")
+
+    static let correctProducerClock = keepingData(
+        "correct the clock of the producer, or limit message.timestamp.after.max.ms")
+
+    static let repeatWithPermission = keepingData(
+        "repeat the check, with a principal that has the Describe permission on the cluster")
+
+    static let repeatAfterOtherFindings = keepingData(
+        "fix the other findings, then run the check again")
+
+    // MARK: Quorum
+
+    static func startControllers(_ ids: [BrokerID]) -> Remedy {
+        let action =
+            ids.isEmpty
+            ? "start the controllers that are down, or restore the network to them"
+            : "start or resume node \(brokerIDList(ids)) and any other controller that is down"
+        return .keepingData(
+            "\(action); a majority of the controllers must run and reach each other")
+    }
+
+    static let recoverQuorum = discarding(
+        "the metadata changes that the surviving copy lacks",
+        "only if the disks of a majority are lost for good, stop a surviving node and plan a recovery",
+        run: "martlet storage recover-quorum -c FILE --dry-run")
+
+    static func replaceVoter(_ id: BrokerID, oldDirectory: DirectoryID) -> Remedy {
+        .keepingData(
+            "remove the old voter and add the node again, with the file of node \(id.rawValue) on its machine",
+            run: "martlet metadata-quorum remove-controller --controller-id \(id.rawValue) "
+                + "--controller-directory-id=\(oldDirectory) && "
+                + "martlet metadata-quorum --command-config FILE add-controller")
+    }
+
+    static func resizeQuorum(from count: Int) -> Remedy {
+        .keepingData(
+            count <= 2
+                ? "run three controllers to tolerate one failure"
+                : "run \(count - 1) or \(count + 1) controllers")
+    }
+
+    static let compareQuorums = keepingData(
+        "read the controllers' logs and compare their quorum settings; if there are two quorums, stop the quorum "
+            + "that lacks your topics, and do not delete any directory")
+
+    static let compareMetadata = keepingData(
+        "list the topics on each node, and stop the nodes on which topics are missing; do not delete any data "
+            + "directory")
+
+    static let confirmRecovery = discarding(
+        "whatever the recovered retention and cleanup configs and the list of deleted topics allow",
+        "after these checks, let the brokers resume their deletions",
+        run: "martlet metadata-quorum confirm-recovery")
+
+    static let reviewRecoveredConfigs = keepingData(
+        "repeat the recent changes of retention and cleanup configs, and undelete the deleted topics that were in use",
+        run: "martlet configs --describe --entity-type topics")
+
+    // MARK: Disks
+
+    static func repairDirectory(of id: BrokerID) -> Remedy {
+        .keepingData("repair or mount the disk, and restart node \(id.rawValue)")
+    }
+
+    static let replaceDirectory = discarding(
+        "the records that no other broker has",
+        "if the disk is lost, format an empty disk in its place or remove the directory from log.dirs, and restart"
+    )
+
+    static let checkSlowDisk = keepingData(
+        "check the disk's health and its I/O limits; replace the disk, or move its replicas")
+
+    static let checkSlowLink = keepingData(
+        "check the network path and the load of that broker; if the distance to the broker explains the latency, "
+            + "raise replica.slow.threshold.ms")
+
+    static let enlargeDisk = keepingData(
+        "enlarge the file system, or remove files that do not belong to the node; never delete segment files"
+    )
+
+    static let moveReplicasAway = keepingData(
+        "add a broker or a disk, and move replicas to it", run: "martlet cluster rebalance")
+
+    static func releaseUploadedSegments(of topic: Identifier) -> Remedy {
+        .keepingData(
+            "delete the local copies of the segments of \(topic) that are already in tiered storage",
+            run: "martlet configs --alter \(topic.formattedAsShellOption("topic")) "
+                + "--add-config local.retention.bytes=1")
+    }
+
+    static let enlargeSegments = keepingData(
+        "raise segment.bytes and segment.ms of topics that roll many small segments, because each segment needs "
+            + "several inodes")
+
+    static let purgeDeletedTopics = discarding(
+        "the deleted topics, which can then no longer be undeleted",
+        "find the deleted topics that still have files, and remove them with --purge",
+        run: "martlet topics --describe --deleted")
+
+    static let lowerRetention = discarding(
+        "the oldest records", "lower retention.bytes or retention.ms of a large topic")
+}

@@ -1,0 +1,165 @@
+package import Model
+
+/// The remedies for partitions, their records and tiered storage.
+extension Remedy {
+    // MARK: Leaders and replicas
+
+    static let waitForElection = keepingData(
+        "wait for broker.session.timeout.ms, after which the controller elects another in-sync replica"
+    )
+
+    static let waitForISRShrink = keepingData(
+        "wait for replica.lag.time.max.ms, after which the broker leaves the ISR")
+
+    static let waitForReassignment = keepingData(
+        "wait until the reassignment has copied the new replica")
+
+    static let lowerMinInSync = keepingData(
+        "to accept writes at once, lower min.insync.replicas; new records then have fewer copies")
+
+    static let repairReplicaDirectories = keepingData(
+        "repair the log directories of these partitions' replicas, and restart their brokers")
+
+    static func electUncleanLeader(of partition: TopicPartition) -> Remedy {
+        .discarding(
+            "the records that the elected replica lacks",
+            "if the eligible replicas are permanently lost, elect another replica for each partition",
+            run: "martlet leader-election --election-type unclean "
+                + "\(partition.topic.formattedAsShellOption("topic")) --partition \(partition.partition)"
+        )
+    }
+
+    static let waitForLogComparison = discarding(
+        "the records that only the absent brokers have",
+        "if you do nothing, the controller elects the longest available log after "
+            + "election.log.comparison.timeout.ms")
+
+    static let recreatePartition = discarding(
+        "all records of these partitions",
+        "if the only replica is permanently lost, delete the topic, or assign the partition to a running broker "
+            + "with martlet reassign-partitions and elect that empty replica")
+
+    static func explain(_ partition: TopicPartition) -> Remedy {
+        .keepingData(
+            "fix the other findings of the broker, or read its log; this command shows what else affects a partition",
+            run: "martlet explain partition \(Identifier(partition.description).shellOperand)")
+    }
+
+    package static let raiseThrottle = keepingData(
+        "wait, repeat the command that started the move with a higher --throttle, or raise "
+            + "leader.replication.throttled.rate and follower.replication.throttled.rate")
+
+    package static func waitForFollower(_ id: BrokerID) -> Remedy {
+        .keepingData(
+            "wait if the follower's offset advances; otherwise read the log of broker \(id.rawValue), and check "
+                + "its disks and its network path to the leaders")
+    }
+
+    // MARK: Settings
+
+    static func lowerReplicaSetting(_ name: String, to count: Int) -> Remedy {
+        .keepingData("set \(name) to at most \(count), or run more brokers")
+    }
+
+    static func addReplicas(to topic: Identifier, factor: Int) -> Remedy {
+        .keepingData(
+            "add replicas to each of these topics",
+            run: "martlet topics --alter \(topic.formattedAsShellOption("topic")) "
+                + "--replication-factor \(factor)")
+    }
+
+    static func setMinInSync(of topic: Identifier, to count: Int) -> Remedy {
+        .keepingData(
+            "add replicas, or lower min.insync.replicas of each of these topics",
+            run: "martlet configs --alter \(topic.formattedAsShellOption("topic")) "
+                + "--add-config min.insync.replicas=\(count)")
+    }
+
+    static func disableUncleanElection(of topic: Identifier) -> Remedy {
+        .keepingData(
+            "turn the setting off for each of these topics, because an operator can still request such an election",
+            run: "martlet configs --alter \(topic.formattedAsShellOption("topic")) "
+                + "--add-config unclean.leader.election.enable=false")
+    }
+
+    // MARK: Records
+
+    static let startOtherReplicas = keepingData(
+        "start any stopped replicas of the partition, from which the broker then copies the records"
+    )
+
+    static func restoreFiles(of id: BrokerID) -> Remedy {
+        .keepingData(
+            "if no replica has the records, stop broker \(id.rawValue), restore the segment files that its log "
+                + "names from a backup, and start the broker")
+    }
+
+    static func acceptLoss(on id: BrokerID) -> Remedy {
+        .discarding(
+            "the missing records, and the transactions whose markers are among them",
+            "if no backup exists, create the accept-loss file in the partition's directory on broker "
+                + "\(id.rawValue), which cannot be undone")
+    }
+
+    static let skipRecords = discarding(
+        "the damaged records", "if no intact copy exists, move the consumers past their offsets")
+
+    static let restoreBackup = keepingData("restore the records from a backup")
+
+    static func listSetAside(on id: BrokerID) -> Remedy {
+        .keepingData(
+            "if records are missing, list the entries on the machine of broker \(id.rawValue), and restore them "
+                + "before they expire", run: "martlet set-aside list -c FILE")
+    }
+
+    static func discardSetAside(on id: BrokerID) -> Remedy {
+        .discarding(
+            "the entry, with any records that were not restored",
+            "end the report on the machine of broker \(id.rawValue)",
+            run: "martlet set-aside discard -c FILE --id ID")
+    }
+
+    // MARK: Tiered storage
+
+    static let correctStoreCredentials = keepingData(
+        "correct the broker's credentials, and allow them to list, read, write and delete objects")
+
+    static let provideStoreCredentials = keepingData(
+        "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY for the broker, or repair its source of credentials"
+    )
+
+    static let correctStoreLocation = keepingData(
+        "correct the location in the broker's settings, create the bucket, or mount the directory")
+
+    static let checkStore = keepingData(
+        "check the object store and the network path to it; the broker retries by itself")
+
+    static let configureStore = keepingData(
+        "set remote.log.storage.url as on the other brokers, and restart the broker")
+
+    static func enableTiering(of topic: Identifier) -> Remedy {
+        .keepingData(
+            "enable tiered storage again",
+            run: "martlet configs --alter \(topic.formattedAsShellOption("topic")) "
+                + "--add-config remote.storage.enable=true")
+    }
+
+    static let deleteRemoteRecords = discarding(
+        "all remote records of the topic", "set remote.log.delete.on.disable=true")
+
+    static let restoreObjects = keepingData(
+        "find all damaged segments, and restore their objects from a copy of the bucket",
+        run: "martlet verify --config FILE")
+
+    static let listEncryptionKeys = keepingData(
+        "list every key pair that has ever encrypted a segment in rsm.config.encryption.key.pairs")
+
+    static let separatePrefixes = keepingData("give each cluster a prefix of its own")
+
+    static let explainRemoteMetadata = keepingData(
+        "a short delay after a start is normal; otherwise check the topic that lists the remote segments",
+        run: "martlet explain topic __remote_log_metadata")
+
+    static let correctStoreRequest = keepingData(
+        "correct the cause that the store's response names")
+}

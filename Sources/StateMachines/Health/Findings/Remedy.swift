@@ -1,0 +1,31 @@
+package import TextFormats
+
+/// An action that ends a finding. The extensions of this type are the table of all remedies (decision 0361).
+package struct Remedy: Hashable, Sendable, CustomStringConvertible {
+    /// What the operator should do, and under which condition.
+    package let action: String
+    /// The shell command that performs the action, or nil. `FILE` stands for a node's `server.properties`.
+    package let command: String?
+    /// The data that the action discards, or nil if the action keeps all data.
+    package let loss: String?
+
+    static func keepingData(_ action: String, run command: String? = nil) -> Remedy {
+        Remedy(action: action, command: command, loss: nil)
+    }
+
+    static func discarding(_ loss: String, _ action: String, run command: String? = nil) -> Remedy {
+        Remedy(action: action, command: command, loss: loss)
+    }
+
+    package var discardsData: Bool { loss != nil }
+
+    /// The remedy as one line. The command comes last, so that it can be copied.
+    package var description: String {
+        (loss.map { "DATA LOSS, discards \($0): " } ?? "") + action
+            + (command.map { ": \($0)" } ?? "")
+    }
+
+    package var json: JSONValue {
+        ["action": action, "command": command, "discardsData": discardsData, "loss": loss]
+    }
+}

@@ -1,0 +1,55 @@
+package import Model
+
+/// The recent measurements of the free bytes or the free inodes of one file system, from which it estimates when they
+/// will run out.
+///
+/// Retention frees space in steps. The estimate therefore compares the *most* that was free in the older half of the
+/// history with the most that was free in the newer half, so that a cycle of growth and deletion is not a trend.
+package struct CapacityHistory: Sendable {
+    /// The length of the interval that one stored sample covers.
+    static let resolution = Duration.minutes(1)
+    /// The number of samples that an estimate needs.
+    static let samplesMin = 30
+    static let samplesMax = 240
+    /// The age at which the latest measurement no longer counts as an observation.
+    static let ageMax = Duration.minutes(2)
+    /// The longest time for which an estimate is returned.
+    private static let horizon = Duration.hours(24 * 365)
+
+    /// The start of each interval, and the most that was free during that interval.
+    private var samples: [(start: Instant, free: Int64)] = []
+    private var latest: (capacity: Capacity, time: Instant)?
+
+    package init() {}
+
+    package mutating func record(total: Int64, free: Int64, at now: Instant) {
+        // The history of a file system that was resized says nothing about its future.
+        if latest?.capacity.total != total { samples = [] }
+        latest = (Capacity(total: total, free: free), now)
+        if let last = samples.last, now - last.start < Self.resolution {
+            samples[samples.count - 1].free = max(last.free, free)
+            return
+        }
+        samples.append((now, free))
+        if samples.count > Self.samplesMax { samples.removeFirst() }
+    }
+
+    /// Returns the latest measurement with the estimate, or nil if there is no recent measurement.
+    package func capacity(at now: Instant) -> Capacity? {
+        guard let latest, now - latest.time <= Self.ageMax else { return nil }
+        var capacity = latest.capacity
+        capacity.timeLeft = timeLeft(forFree: capacity.free)
+        return capacity
+    }
+
+    private func timeLeft(forFree free: Int64) -> Duration? {
+        guard samples.count >= Self.samplesMin else { return nil }
+        let middle = samples.count / 2
+        guard let older = samples[..<middle].map(\.free).max(),
+            let newer = samples[middle...].map(\.free).max(), older > newer
+        else { return nil }
+        let elapsed = Double((samples[middle].start - samples[0].start).inMilliseconds)
+        let left = elapsed * Double(free) / Double(older - newer)
+        return left < Double(Self.horizon.inMilliseconds) ? .milliseconds(Int64(left)) : nil
+    }
+}

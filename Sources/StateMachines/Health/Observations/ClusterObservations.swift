@@ -1,0 +1,157 @@
+package import Model
+
+/// Everything that an observer knows about a cluster at one moment. It is the only input of the health model.
+///
+/// The observer is a tool, the console, the simulator, or a node that is being scraped.
+package struct ClusterObservations: Sendable {
+    /// The result of requesting a node's observations of itself.
+    package enum NodeResponse: Sendable {
+        case observed(NodeObservations)
+        case failed(reason: String)
+    }
+
+    package var clusterID: String
+    /// The observer's wall-clock time.
+    package var now: Timestamp
+    /// The node that has made these observations for its metrics, or nil for an observer outside the cluster. A node
+    /// leaves the other nodes and the voters to the metrics of those nodes and of the quorum leader.
+    package var observingNode: BrokerID?
+    /// The registered brokers, sorted by ID.
+    package var brokers: [BrokerObservation] = []
+    package var quorum = QuorumState.unknown(reason: "the quorum was not described")
+    /// The responses of each server, which the model compares with each other.
+    package var servers: [ServerObservation] = []
+    package var topics: [TopicObservation] = []
+    /// False if `topics` contains only the topics that a command has selected.
+    package var hasAllTopics = true
+    /// The error that prevented listing or describing the topics.
+    package var topicsFailure: String?
+    package var nodes: [BrokerID: NodeResponse] = [:]
+    /// The largest record timestamp of each partition. Only `martlet doctor` and its console page read the timestamps.
+    package var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []
+
+    package init(clusterID: String, now: Timestamp) {
+        (self.clusterID, self.now) = (clusterID, now)
+    }
+
+    /// The partitions of all topics.
+    package var partitions: [PartitionObservation] { topics.flatMap(\.partitions) }
+
+    /// The observations of the nodes that have responded, sorted by node ID.
+    package var observedNodes: [NodeObservations] {
+        nodes.sorted { $0.key < $1.key }.compactMap { _, response in
+            guard case .observed(let node) = response else { return nil }
+            return node
+        }
+    }
+
+    package func broker(_ id: BrokerID) -> BrokerObservation? { brokers.first { $0.id == id } }
+
+    /// The brokers that are down or that do not respond to requests.
+    package var unresponsiveBrokers: Set<BrokerID> {
+        Set(brokers.filter(\.reachability.isUnresponsive).map(\.id))
+    }
+}
+
+/// A registered broker, as the metadata and the broker's own responses describe it.
+package struct BrokerObservation: Sendable {
+    /// The names of the broker configs whose value is a number of replicas.
+    package static let replicaSettingNames = [
+        "default.replication.factor", "offsets.topic.replication.factor",
+        "transaction.state.log.replication.factor",
+        "share.coordinator.state.topic.replication.factor", "min.insync.replicas",
+        "transaction.state.log.min.isr", "share.coordinator.state.topic.min.isr",
+    ]
+
+    package let id: BrokerID
+    /// The advertised address.
+    package let address: String
+    package var isFenced: Bool
+    package var rack: Identifier?
+    package var reachability = Reachability.notProbed
+    /// The address of a second running process with this broker's ID.
+    package var duplicateAddress: String?
+    /// True if the broker responds to clients but cannot reach the active controller.
+    package var isIsolated = false
+    /// The reason that the broker gives for being unable to serve, such as a stalled disk.
+    package var problem: String?
+    /// The age of the broker's metadata if that metadata is stale, and otherwise nil.
+    package var staleMetadataAge: Duration?
+    /// The values of the configs in `replicaSettingNames`, as far as they are known.
+    package var replicaSettings: [String: Int] = [:]
+
+    package init(id: BrokerID, address: String, isFenced: Bool) {
+        (self.id, self.address, self.isFenced) = (id, address, isFenced)
+    }
+}
+
+/// The result of connecting to a broker's advertised address.
+package enum Reachability: Hashable, Sendable {
+    case reachable
+    /// The broker is running, but its advertised address is not reachable from this machine.
+    case advertisedAddressUnreachable(reason: String)
+    /// The connection failed, and nothing indicates that the broker is running.
+    case down(reason: String)
+    /// The broker accepts connections but does not respond.
+    case unresponsive(reason: String)
+    case otherCluster(String)
+    case otherNode
+    case notProbed
+
+    /// True if the broker is down or does not respond to requests.
+    package var isUnresponsive: Bool {
+        switch self {
+        case .down, .unresponsive: true
+        case .reachable, .notProbed, .advertisedAddressUnreachable, .otherCluster, .otherNode: false
+        }
+    }
+}
+
+/// One server's view of the cluster.
+package struct ServerObservation: Sendable {
+    package let address: String
+    package let clusterID: String
+    /// The quorum as described through this server, or nil if the request failed.
+    package var quorum: QuorumObservation?
+    /// The server's ID, the last metadata offset that it has applied, and a hash of its metadata at that offset.
+    package var metadata: (node: BrokerID, offset: Offset, digest: UInt64)?
+
+    package init(address: String, clusterID: String) {
+        (self.address, self.clusterID) = (address, clusterID)
+    }
+}
+
+package struct TopicObservation: Sendable {
+    package let name: Identifier
+    package var partitions: [PartitionObservation]
+    package var allowsUncleanElection = false
+
+    package init(name: Identifier, partitions: [PartitionObservation]) {
+        (self.name, self.partitions) = (name, partitions)
+    }
+}
+
+package struct PartitionObservation: Sendable {
+    package let name: TopicPartition
+    /// The leader, or `.none`.
+    package var leader: BrokerID
+    package var replicas: [BrokerID]
+    package var inSyncReplicas: [BrokerID]
+    /// The topic's `min.insync.replicas`, or nil if it is unknown.
+    package var minInSync: Int?
+    package var eligibleLeaders: [BrokerID] = []
+    package var lastKnownEligibleLeaders: [BrokerID] = []
+    package var offlineReplicas: [BrokerID] = []
+    /// The replicas that a reassignment is adding.
+    package var addingReplicas: [BrokerID] = []
+
+    package init(
+        name: TopicPartition, leader: BrokerID, replicas: [BrokerID], inSyncReplicas: [BrokerID]
+    ) {
+        (self.name, self.leader) = (name, leader)
+        (self.replicas, self.inSyncReplicas) = (replicas, inSyncReplicas)
+    }
+
+    /// The ISR size that a write with `acks=all` needs. As in Kafka, it never exceeds the number of replicas.
+    package var requiredInSync: Int { max(1, min(minInSync ?? 1, replicas.count)) }
+}

@@ -1,0 +1,130 @@
+internal import Model
+package import TextFormats
+
+extension NodeObservations {
+    /// Parses a node's response. Returns nil if any part is malformed, because a partial result could hide a fault.
+    package init?(_ json: JSONValue) {
+        guard let id = json.integer("id").flatMap({ Int32(exactly: $0) }),
+            let now = json.timestamp("time"), let summary = json["setAside"]?.string,
+            let directories = json.elements("directories", DirectoryObservation.init(_:)),
+            let certificates = json.elements("certificates", Certificate.init(_:)),
+            let failing = json.elements("failingRequests", FailingRequests.init(_:)),
+            let slow = json.elements("slowReplicas", SlowReplica.init(_:)),
+            let tiered = json.elements("tieredPartitions", TieredPartitionStatus.init(_:))
+        else { return nil }
+        self.init(id: BrokerID(id), now: now)
+        (self.directories, self.certificates) = (directories, certificates)
+        (failingRequests, slowReplicas, tieredPartitions) = (failing, slow, tiered)
+        logBytes = json.integer("logBytes") ?? 0
+        setAside = SetAsideSummary.all(in: summary)
+    }
+
+    /// The observations as a node sends them.
+    package var json: JSONValue {
+        [
+            "id": id.rawValue, "time": now.rawValue, "logBytes": logBytes,
+            "directories": directories.map(\.json), "certificates": certificates.map(\.json),
+            "failingRequests": failingRequests.map(\.json),
+            "slowReplicas": slowReplicas.map(\.json),
+            "setAside": setAside.map(\.line).joined(separator: "\n"),
+            "tieredPartitions": tieredPartitions.map(\.wireValue),
+        ]
+    }
+}
+
+extension DirectoryObservation {
+    fileprivate init?(_ json: JSONValue) {
+        guard let path = json["path"]?.string,
+            let state = State(rawValue: json["state"]?.string ?? "")
+        else { return nil }
+        self.init(
+            path: path, state: state, bytes: json["bytes"].flatMap { Capacity($0) },
+            inodes: json["inodes"].flatMap { Capacity($0) })
+    }
+
+    fileprivate var json: JSONValue {
+        ["path": path, "state": state.rawValue, "bytes": bytes?.json, "inodes": inodes?.json]
+    }
+}
+
+extension Capacity {
+    fileprivate init?(_ json: JSONValue) {
+        guard let total = json.integer("total"), let free = json.integer("free") else { return nil }
+        self.init(total: total, free: free, timeLeft: json.duration("msLeft"))
+    }
+
+    fileprivate var json: JSONValue {
+        ["total": total, "free": free, "msLeft": timeLeft?.inMilliseconds]
+    }
+}
+
+extension NodeObservations.Certificate {
+    fileprivate init?(_ json: JSONValue) {
+        guard let listener = json["listener"]?.string, let expiry = json.timestamp("expiresAt")
+        else { return nil }
+        self.init(listener: listener, expiresAt: expiry)
+    }
+
+    fileprivate var json: JSONValue { ["listener": listener, "expiresAt": expiresAt.rawValue] }
+}
+
+extension NodeObservations.SlowReplica {
+    fileprivate init?(_ json: JSONValue) {
+        guard let id = json.integer("broker").flatMap({ Int32(exactly: $0) }),
+            let latency = json.duration("latencyMs"), let reference = json.duration("referenceMs")
+        else { return nil }
+        self.init(
+            broker: BrokerID(id), path: json["path"]?.string, latency: latency, reference: reference
+        )
+    }
+
+    fileprivate var json: JSONValue {
+        [
+            "broker": broker.rawValue, "path": path, "latencyMs": latency.inMilliseconds,
+            "referenceMs": reference.inMilliseconds,
+        ]
+    }
+}
+
+extension FailingRequests {
+    fileprivate init?(_ json: JSONValue) {
+        guard let partition = TopicPartition(parsing: json["partition"]?.string ?? ""),
+            let operation = Operation(rawValue: json["operation"]?.string ?? ""),
+            let duration = json.duration("durationMs"), let cause = json["cause"]?.string
+        else { return nil }
+        self.init(partition: partition, operation: operation, duration: duration, cause: cause)
+    }
+
+    fileprivate var json: JSONValue {
+        [
+            "partition": partition.description, "operation": operation.rawValue,
+            "durationMs": duration.inMilliseconds, "cause": cause,
+        ]
+    }
+}
+
+extension JSONValue {
+    /// The largest time in milliseconds that a node may send, about 35,000 years. Sums of such times cannot overflow.
+    private static let millisecondsMax: Int64 = 1 << 50
+
+    fileprivate func integer(_ name: String) -> Int64? { self[name]?.number?.int64 }
+
+    private func milliseconds(_ name: String) -> Int64? {
+        integer(name).map { min(max($0, 0), Self.millisecondsMax) }
+    }
+
+    fileprivate func timestamp(_ name: String) -> Timestamp? {
+        milliseconds(name).map { Timestamp($0) }
+    }
+
+    func duration(_ name: String) -> Duration? { milliseconds(name).map { .milliseconds($0) } }
+
+    /// Parses the elements of an array. Returns nil if the array is missing or an element is malformed.
+    fileprivate func elements<Element>(_ name: String, _ parse: (JSONValue) -> Element?)
+        -> [Element]?
+    {
+        guard let all = self[name]?.array else { return nil }
+        let parsed = all.compactMap(parse)
+        return parsed.count == all.count ? parsed : nil
+    }
+}

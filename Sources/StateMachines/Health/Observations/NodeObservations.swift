@@ -1,0 +1,140 @@
+package import Model
+
+/// The observations that only a node can make of itself. A node returns them in a private tagged field of
+/// DescribeLogDirs. For a broker that runs Apache Kafka, only the log directories are known.
+package struct NodeObservations: Hashable, Sendable {
+    /// The tagged field that requests the observations, and that carries them as JSON in the response.
+    package static let tag: UInt32 = 0x4d79
+
+    /// The certificate of a TLS listener.
+    package struct Certificate: Hashable, Sendable {
+        package let listener: String
+        /// The earliest expiry among the listener's certificate and the certificates that have signed it.
+        package let expiresAt: Timestamp
+
+        package init(listener: String, expiresAt: Timestamp) {
+            (self.listener, self.expiresAt) = (listener, expiresAt)
+        }
+    }
+
+    /// A disk or a link that delays the replication of partitions that this node leads (decision 0355).
+    package struct SlowReplica: Hashable, Sendable {
+        package let broker: BrokerID
+        /// The log directory whose disk is slow, or nil if the network link to the broker is slow.
+        package let path: String?
+        /// The time that the slow replicas and the other replicas need to acknowledge records.
+        package let latency: Duration
+        package let reference: Duration
+
+        package init(broker: BrokerID, path: String?, latency: Duration, reference: Duration) {
+            (self.broker, self.path) = (broker, path)
+            (self.latency, self.reference) = (latency, reference)
+        }
+    }
+
+    package let id: BrokerID
+    /// The node's wall-clock time.
+    package var now: Timestamp
+    package var directories: [DirectoryObservation] = []
+    /// The size of the node's logs in bytes. Several directories can share a file system, so all of them count.
+    package var logBytes: Int64 = 0
+    package var certificates: [Certificate] = []
+    package var failingRequests: [FailingRequests] = []
+    package var slowReplicas: [SlowReplica] = []
+    package var setAside: [SetAsideSummary] = []
+    package var tieredPartitions: [TieredPartitionStatus] = []
+
+    package init(id: BrokerID, now: Timestamp) { (self.id, self.now) = (id, now) }
+}
+
+/// A log directory or the metadata log directory of a node.
+package struct DirectoryObservation: Hashable, Sendable {
+    package enum State: String, Sendable {
+        case online
+        /// The directory rejects appends, because a write has run out of space.
+        case full
+        case offline
+    }
+
+    package var path: String
+    package var state: State
+    /// The bytes of the directory's file system, or nil if they could not be measured.
+    package var bytes: Capacity?
+    /// The inodes of the file system, or nil if they are unknown or the file system has no fixed number of inodes.
+    package var inodes: Capacity?
+
+    package init(path: String, state: State, bytes: Capacity? = nil, inodes: Capacity? = nil) {
+        (self.path, self.state, self.bytes, self.inodes) = (path, state, bytes, inodes)
+    }
+}
+
+/// The total and the free amount of a resource that can run out.
+package struct Capacity: Hashable, Sendable {
+    package let total: Int64
+    package let free: Int64
+    /// The time until nothing is free at the recent rate of growth, or nil if the usage is not known to grow.
+    package var timeLeft: Duration?
+
+    package init(total: Int64, free: Int64, timeLeft: Duration? = nil) {
+        (self.total, self.free, self.timeLeft) = (total, free, timeLeft)
+    }
+
+    var freeShare: Double { Double(free) / Double(max(total, 1)) }
+}
+
+/// The writes or the reads of a partition that a broker has been unable to serve without interruption.
+package struct FailingRequests: Hashable, Sendable {
+    package enum Operation: String, CaseIterable, Sendable {
+        case write, read
+    }
+
+    package let partition: TopicPartition
+    package let operation: Operation
+    package let duration: Duration
+    /// The latest error, or another description of the failure.
+    package let cause: String
+
+    package init(partition: TopicPartition, operation: Operation, duration: Duration, cause: String)
+    {
+        (self.partition, self.operation) = (partition, operation)
+        (self.duration, self.cause) = (duration, cause)
+    }
+}
+
+/// A node's summary of its set-aside, lost, missing or corrupt records that have the same impact (decision 0145).
+package struct SetAsideSummary: Hashable, Sendable {
+    /// `committed`, `possibly-committed`, `no-loss`, `lost`, `missing`, `corrupt` or `unconfirmed`.
+    package let impact: String
+    package let entries: Int
+    package let bytes: Int64
+    /// The partitions, offsets and reasons of the oldest entries.
+    package let examples: String
+
+    /// Parses one line of a node's summary. Returns nil if the line has another format.
+    package init?(line: Substring) {
+        let parts = line.split(separator: "\t", omittingEmptySubsequences: false)
+        guard parts.count >= 4, let entries = Int(parts[1]), entries >= 0,
+            let bytes = Int64(parts[2])
+        else { return nil }
+        (impact, self.entries, self.bytes, examples) = (
+            String(parts[0]), entries, bytes, String(parts[3])
+        )
+    }
+
+    /// Parses all lines of a node's summary.
+    package static func all(in text: String) -> [SetAsideSummary] {
+        text.split(separator: "\n").compactMap { SetAsideSummary(line: $0) }
+    }
+
+    var line: String { "\(impact)\t\(entries)\t\(bytes)\t\(examples)" }
+
+    /// The partitions that the examples name. A node names only its first few entries.
+    var partitions: [TopicPartition] {
+        examples.split(separator: ",").compactMap { example in
+            example.split(separator: " ").first.flatMap { TopicPartition(parsing: String($0)) }
+        }
+    }
+
+    /// True for the line with which a broker reports the deletion hold. Its `entries` counts the pending scans.
+    var reportsDeletionHold: Bool { impact == "unconfirmed" }
+}

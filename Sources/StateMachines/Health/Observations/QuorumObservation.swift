@@ -1,0 +1,110 @@
+package import Model
+
+/// The result of describing the metadata quorum.
+package enum QuorumState: Sendable {
+    case described(QuorumObservation)
+    /// No active controller responded.
+    case noLeader
+    /// The quorum could not be described for another reason, such as a missing ACL.
+    case unknown(reason: String)
+
+    /// True if no controller is active, or if the active controller has lost its majority and is about to resign.
+    package var isLost: Bool {
+        switch self {
+        case .noLeader: true
+        case .unknown: false
+        case .described(let quorum):
+            quorum.leader == .none || quorum.absentVoters.count * 2 >= max(quorum.voters.count, 1)
+        }
+    }
+
+    /// The leader's view of the quorum, even if that leader has lost its majority.
+    package var described: QuorumObservation? {
+        guard case .described(let quorum) = self else { return nil }
+        return quorum
+    }
+}
+
+/// The metadata quorum as its leader sees it. All times come from the leader's clock.
+package struct QuorumObservation: Sendable {
+    /// A voter or an observer. Two replicas with the same node ID and different directory IDs are different replicas.
+    package struct Replica: Sendable {
+        package let id: BrokerID
+        package let directoryID: DirectoryID
+        package let logEnd: Offset
+        /// The time of the replica's last fetch, or `.none`.
+        package let lastFetch: Timestamp
+        package let lastCaughtUp: Timestamp
+
+        package init(
+            id: BrokerID, directoryID: DirectoryID, logEnd: Offset, lastFetch: Timestamp,
+            lastCaughtUp: Timestamp
+        ) {
+            (self.id, self.directoryID, self.logEnd) = (id, directoryID, logEnd)
+            // Other negative values from a server could overflow the subtractions of these times.
+            (self.lastFetch, self.lastCaughtUp) = (max(lastFetch, .none), max(lastCaughtUp, .none))
+        }
+    }
+
+    /// The time without a fetch after which a replica is considered absent. A running replica fetches at least every
+    /// 500 ms.
+    package static let fetchTimeout = Duration.milliseconds(1_500)
+    /// How long a fetching voter may stay behind the high watermark before it no longer counts as active.
+    private static let lagTimeout = Duration.seconds(5)
+
+    package let leader: BrokerID
+    package let epoch: Term
+    package let highWatermark: Offset
+    package let voters: [Replica]
+    package let observers: [Replica]
+    /// The leader's current time, or nil if the response has no timestamps (version 0).
+    let leaderTime: Timestamp?
+
+    package init(
+        leader: BrokerID, epoch: Term, highWatermark: Offset, voters: [Replica],
+        observers: [Replica]
+    ) {
+        (self.leader, self.epoch, self.highWatermark) = (leader, epoch, highWatermark)
+        (self.voters, self.observers) = (voters, observers)
+        leaderTime = (voters + observers).map(\.lastFetch).filter { $0 != .none }.max()
+    }
+
+    package var majority: Int { voters.count / 2 + 1 }
+
+    /// The time since any process with this node ID last fetched, or nil if that time is unknown.
+    package func timeSinceFetch(ofNode id: BrokerID) -> Duration? {
+        (voters + observers).filter { $0.id == id }.compactMap { timeSinceFetch(of: $0) }.min()
+    }
+
+    private func timeSinceFetch(of replica: Replica) -> Duration? {
+        replica.lastFetch == .none ? nil : leaderTime.map { $0 - replica.lastFetch }
+    }
+
+    private func isFetching(_ replica: Replica) -> Bool {
+        timeSinceFetch(of: replica).map { $0 <= Self.fetchTimeout } ?? false
+    }
+
+    /// The voters that have not fetched recently. The fetches of an observer with a voter's node ID do not count.
+    package var absentVoters: [BrokerID] {
+        guard leaderTime != nil else { return [] }
+        return voters.filter { $0.id != leader && !isFetching($0) }.map(\.id)
+    }
+
+    /// The voters that are fetching, but have been behind the high watermark for too long.
+    package var laggingVoters: [Replica] {
+        voters.filter {
+            $0.id != leader && isFetching($0) && $0.logEnd < highWatermark
+                && $0.lastFetch - $0.lastCaughtUp > Self.lagTimeout
+        }
+    }
+
+    /// The absent voters whose node is running as an observer with another metadata directory (KIP-853).
+    package var replacedVoters: [Replica] {
+        voters.filter { voter in
+            voter.id != leader && !isFetching(voter)
+                && observers.contains {
+                    $0.id == voter.id && $0.directoryID != voter.directoryID && isFetching($0)
+                }
+        }
+    }
+}

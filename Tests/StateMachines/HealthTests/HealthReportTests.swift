@@ -1,0 +1,160 @@
+import Model
+import Testing
+import TextFormats
+
+@testable import Health
+
+@Suite("The health model")
+struct HealthReportTests {
+    @Test func `each situation causes exactly its findings`() {
+        for situation in Situation.all {
+            let found = situation.report.findings.map { "\($0.severity.rawValue) \($0.check)" }
+            #expect(found.joined(separator: ", ") == situation.expected, "\(situation.name)")
+        }
+    }
+
+    @Test func `every check that examines observations has a situation`() {
+        let covered = Set(Situation.all.flatMap(\.report.findings).map(\.check))
+        #expect(HealthCheck.allCases.filter { !covered.contains($0.rawValue) } == [.noBroker])
+    }
+
+    @Test func `the verdict follows from the most severe finding`() {
+        let verdicts: [(String, HealthVerdict)] = [
+            ("no fault", .healthy), ("a single replica", .healthy),
+            ("a broker denies access", .unverified),
+            ("the quorum may not be described", .unverified),
+            ("a killed node", .degraded), ("a voter has a new disk", .degraded),
+            ("a full disk", .unavailable), ("lost records", .unavailable),
+        ]
+        for (name, verdict) in verdicts {
+            #expect(Situation.named(name).report.verdict == verdict, "\(name)")
+        }
+    }
+
+    @Test func `a cluster of which nothing was observed is not healthy`() {
+        #expect(
+            HealthReport(ClusterObservations(clusterID: "c", now: .none)).verdict == .unverified)
+    }
+
+    @Test func `the tolerated failures count only voters and replicas that work`() {
+        // Each row has the failures that the quorum, the writes and the committed records survive.
+        let rows: [(String, [Int?])] = [
+            ("no fault", [1, 1, 2]), ("a killed node", [0, 0, 1]),
+            ("a voter has a new disk", [0, 1, 2]), ("a voter does not catch up", [0, 1, 2]),
+            ("one of five voters is absent", [1, 1, 2]), ("four voters", [1, 1, 2]),
+            ("a dead follower that is not fenced yet", [0, 0, 1]), ("no spare replica", [1, 0, 2]),
+            ("no eligible replica", [1, 0, 0]), ("no quorum leader", [nil, nil, nil]),
+        ]
+        for (name, expected) in rows {
+            let report = Situation.named(name).report
+            let partitions = report.partitionTolerance
+            #expect(
+                [report.quorumTolerance, partitions?.writes, partitions?.records] == expected,
+                "\(name)")
+        }
+    }
+
+    @Test func `a risk has the date at which it becomes a failure`() {
+        for (name, hours) in [
+            ("a certificate with 13 days left", 312), ("a disk that fills within hours", 5),
+        ] {
+            let situation = Situation.named(name)
+            let deadline = situation.cluster.now + .hours(Int64(hours))
+            let finding = situation.report.findings[0]
+            #expect(finding.deadline == deadline && finding.evidence.contains(deadline.iso8601))
+        }
+    }
+
+    @Test func `the findings name the cause of a problem`() {
+        let rows = [
+            ("a killed node", "because broker 3 is down or starting"),
+            ("a killed node", "One more failure will stop the quorum."),
+            ("an unregistered broker", "because broker 3 is not in the cluster"),
+            ("a failed directory", "because a log directory of broker 3 has failed"),
+            ("a lagging follower", "because broker 3 is running but lags behind"),
+            ("the eligible replica is down", "t-0 wait for broker 3"),
+            ("wrong advertised addresses", "h:2 belongs to cluster x, broker 2 to c"),
+        ]
+        for (name, text) in rows {
+            let lines = Situation.named(name).report.findings.flatMap(\.lines)
+            #expect(lines.contains { $0.contains(text) }, "\(name): \(lines)")
+        }
+    }
+
+    @Test func `a node's observations survive their encoding, and a malformed part rejects them`() {
+        for node in Situation.all.flatMap(\.cluster.observedNodes) {
+            #expect(NodeObservations(node.json)?.json == node.json)
+        }
+        let members = ClusterObservations.healthy[node: 1].json.members ?? []
+        let malformed = members.map { member -> (String, JSONValue) in
+            (member.name, member.name == "directories" ? .array([.null]) : member.value)
+        }
+        #expect(NodeObservations(JSONValue(entries: malformed)) == nil)
+    }
+}
+
+@Suite("The remedies of the health model")
+struct RemedyTests {
+    private func remedies(in situation: Situation) -> String {
+        situation.report.findings.map(\.remedy).joined(separator: "; ")
+    }
+
+    @Test
+    func `the first remedy of every finding keeps the data, and a discarding remedy is marked`() {
+        for finding in Situation.all.flatMap(\.report.findings) {
+            let discards = finding.remedies.map(\.discardsData)
+            #expect(discards.first == false, "\(finding.check)")
+            #expect(discards == discards.sorted { !$0 && $1 }, "\(finding.check)")
+            #expect(finding.lines.dropFirst(2).map { $0.contains("DATA LOSS") } == discards)
+        }
+    }
+
+    @Test func `no remedy that keeps the data runs a destructive command`() {
+        let destructive = [
+            "delete-records", "type unclean", "recover-quorum", "discard ", "--purge",
+            "accept-loss",
+            " retention.",
+        ]
+        for remedy in Situation.all.flatMap(\.report.findings).flatMap(\.remedies)
+        where !remedy.discardsData {
+            #expect(!destructive.contains(where: remedy.description.contains), "\(remedy)")
+        }
+    }
+
+    @Test func `a remedy is offered only where it applies`() {
+        // Each row has a situation, a text that its remedies contain, and a text that they lack.
+        let rows = [
+            ("a killed node", "start broker 3", "decommission"),
+            ("a fenced broker that runs", "node 3 is running", "start broker"),
+            ("two running followers lag", "node 2, 3 is running", "start broker"),
+            ("a frozen leader", "check the process of broker 1", "start broker"),
+            ("no quorum leader", "recover-quorum", "certificate"),
+            ("expired certificates have stopped the quorum", "renew", "recover-quorum"),
+            ("a full disk", "lower retention.bytes", "local.retention"),
+            ("a full disk with uploaded segments", "local.retention.bytes=1", "lower retention"),
+            ("the eligible replica is down", "--election-type unclean", "decommission"),
+        ]
+        for (name, present, absent) in rows {
+            let text = remedies(in: .named(name))
+            #expect(text.contains(present) && !text.contains(absent), "\(name): \(text)")
+        }
+    }
+
+    @Test
+    func `a decommission is offered only if another broker in the same rack can take the replicas`()
+    {
+        let rows: [(rack: Identifier, hasAllTopics: Bool, isOffered: Bool)] = [
+            ("a", true, true), ("b", true, false), ("a", false, false),
+        ]
+        for (rack, hasAllTopics, isOffered) in rows {
+            let situation = Situation("", "") {
+                $0.kill(3)
+                $0.addBroker(4)
+                ($0.brokers[2].rack, $0.brokers[3].rack, $0.hasAllTopics) = (
+                    "a", rack, hasAllTopics
+                )
+            }
+            #expect(remedies(in: situation).contains("decommission --id 3") == isOffered)
+        }
+    }
+}

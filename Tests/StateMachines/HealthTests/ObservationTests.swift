@@ -1,0 +1,80 @@
+import Model
+import Testing
+
+@testable import Health
+
+private func time(_ seconds: Int) -> Instant { .zero + .seconds(seconds) }
+
+@Suite("The estimate of when a disk runs out")
+struct CapacityHistoryTests {
+    /// Returns the estimate after one measurement per minute.
+    private func timeLeft(minutes: Int, free: (Int64) -> Int64) -> Duration? {
+        var history = CapacityHistory()
+        for minute in 0..<minutes {
+            history.record(total: 10_000, free: free(Int64(minute)), at: time(minute * 60))
+        }
+        return history.capacity(at: time(minutes * 60))?.timeLeft
+    }
+
+    @Test func `steady growth is extrapolated, also after the history has reached its limit`() {
+        for minutes in [CapacityHistory.samplesMin, CapacityHistory.samplesMax * 2] {
+            let left = timeLeft(minutes: minutes) { 6_000 - 10 * $0 }
+            #expect(left == .minutes(Int64(600 - minutes + 1)))
+        }
+    }
+
+    @Test func `a short history and a cycle of growth and retention give no estimate`() {
+        #expect(timeLeft(minutes: CapacityHistory.samplesMin - 1) { 6_000 - 10 * $0 } == nil)
+        for minutes in 30...45 {
+            #expect(timeLeft(minutes: minutes) { 6_000 - $0 % 15 * 300 } == nil)
+        }
+    }
+
+    @Test func `an old measurement is not an observation`() {
+        var history = CapacityHistory()
+        history.record(total: 10, free: 5, at: time(0))
+        #expect(history.capacity(at: time(120))?.free == 5)
+        #expect(history.capacity(at: time(121)) == nil)
+    }
+}
+
+@Suite("The record of failing writes and reads")
+struct RequestFailureTrackerTests {
+    private let partition = TopicPartition("t", 0)
+
+    @Test
+    func `failures count as one streak until they pause, and the report ends soon after them`() {
+        var tracker = RequestFailureTracker()
+        // Each row has the time of a failure, and the duration of the streak afterwards.
+        for (second, duration) in [(0, 0), (8, 8), (16, 16), (27, 0), (28, 1)] {
+            tracker.recordFailure(of: .read, in: partition, cause: "x", at: time(second))
+            #expect(
+                tracker.failingRequests(at: time(second)).map(\.duration) == [.seconds(duration)])
+        }
+        #expect(tracker.failingRequests(at: time(32)).isEmpty)
+    }
+
+    @Test
+    func `uncommitted records count as failing writes only while the high watermark stands still`()
+    {
+        var tracker = RequestFailureTracker()
+        let offsets: [Int64] = [1, 2, 2, 2, 2, 3]
+        let durations = offsets.enumerated().map { second, offset in
+            tracker.recordUncommitted([(partition, Offset(offset))], ofLoop: 0, at: time(second))
+            return tracker.failingRequests(at: time(second)).first?.duration.components.seconds
+        }
+        #expect(durations == [nil, nil, 0, 1, 2, nil])
+    }
+
+    @Test func `the number of streaks is limited, and ended streaks make room`() {
+        var tracker = RequestFailureTracker()
+        for number in 0...RequestFailureTracker.streaksMax {
+            tracker.recordFailure(
+                of: .write, in: TopicPartition("t", Int32(number)), cause: "x", at: time(0))
+        }
+        #expect(tracker.failingRequests(at: time(0)).count == RequestFailureTracker.streaksMax)
+        tracker.recordUncommitted([], ofLoop: 0, at: time(11))
+        tracker.recordFailure(of: .write, in: TopicPartition("u", 0), cause: "x", at: time(11))
+        #expect(tracker.failingRequests(at: time(11)).count == 1)
+    }
+}

@@ -1,0 +1,275 @@
+import Model
+import TextFormats
+
+@testable import Health
+
+/// At least one situation for each check of the health model.
+extension Situation {
+    static let all = brokers + quorums + disks + partitions + settings + records + remote
+
+    static func named(_ name: String) -> Situation {
+        all.first { $0.name == name } ?? Situation("", "") { _ in }
+    }
+
+    private static let brokers: [Situation] = [
+        Situation("no fault", "") { _ in },
+        Situation(
+            "a killed node",
+            "warning fenced-broker, warning quorum-majority, warning under-replicated"
+        ) { $0.kill(3) },
+        Situation("a fenced broker that runs", "warning fenced-broker, warning under-replicated") {
+            $0.fence(3, .reachable)
+        },
+        Situation(
+            "a frozen leader", "error silent-broker, error leader-unreachable"
+        ) { $0.brokers[0].reachability = .unresponsive(reason: "mute") },
+        Situation(
+            "a dead follower that is not fenced yet",
+            "error broker-down, warning quorum-majority, warning stalled-follower"
+        ) { $0.brokers[1].reachability = .down(reason: "refused") },
+        Situation(
+            "wrong advertised addresses",
+            "error advertised-listener, error advertised-listener, error advertised-listener"
+        ) {
+            $0.brokers[0].reachability = .advertisedAddressUnreachable(reason: "refused")
+            $0.brokers[1].reachability = .otherCluster("x")
+            $0.brokers[2].reachability = .otherNode
+        },
+        Situation("an isolated broker", "error isolated-broker") {
+            $0.brokers[1].isIsolated = true
+        },
+        Situation("a stalled disk", "error broker-not-ready") { $0.brokers[1].problem = "stalled" },
+        Situation("two leaders observe one slow disk", "warning slow-replica") {
+            for id in [BrokerID(1), BrokerID(3)] {
+                guard case .observed(var node)? = $0.nodes[id] else { continue }
+                node.slowReplicas = [
+                    .init(broker: BrokerID(2), path: "/data", latency: .seconds(1), reference: .zero)
+                ]
+                $0.nodes[id] = .observed(node)
+            }
+        },
+        Situation("a duplicate", "error duplicate-broker-id") {
+            $0.brokers[1].duplicateAddress = "x"
+        },
+        Situation("a skewed clock", "note clock-skew") { $0.now = Timestamp(110_000) },
+        Situation("future timestamps", "note clock-skew") {
+            $0.maxTimestamps = [($0.partition.name, Timestamp(200_000))]
+        },
+        Situation("a certificate with 15 days left", "") { $0.expireCertificate(inHours: 360) },
+        Situation("a certificate with 13 days left", "warning certificate-expiry") {
+            $0.expireCertificate(inHours: 312)
+        },
+        Situation(
+            "expired certificates have stopped the quorum",
+            "error certificate-expiry, error quorum-majority"
+        ) {
+            $0.expireCertificate(inHours: 0)
+            $0.quorum = .noLeader
+        },
+        Situation("a broker was not queried", "warning broker-unknown") {
+            $0.nodes[BrokerID(2)] = nil
+        },
+        Situation("a broker denies access", "warning broker-unknown") {
+            $0.nodes[BrokerID(2)] = .failed(reason: "denied")
+        },
+        Situation("the topics cannot be listed", "error topics-unknown") { $0.topicsFailure = "x" },
+    ]
+
+    private static let quorums: [Situation] = [
+        Situation("no quorum leader", "error quorum-majority") { $0.quorum = .noLeader },
+        Situation("a leader without a majority", "error quorum-majority") {
+            $0.setVoters(lastFetches: [100_000, 98_000, 98_000])
+        },
+        Situation("one of five voters is absent", "warning quorum-majority") {
+            $0.setVoters(lastFetches: [100_000, 50_000, 100_000, 100_000, 100_000])
+        },
+        Situation("a voter has a new disk", "warning voter-replaced") {
+            $0.setVoters(
+                lastFetches: [100_000, 100_000, -1],
+                observers: [.replica(3, fetched: 100_000, directory: 701)])
+        },
+        Situation("a voter does not catch up", "warning voter-behind") {
+            $0.setVoters([
+                .replica(1, fetched: 100_000), .replica(2, fetched: 100_000),
+                .replica(3, fetched: 100_000, logEnd: 2, caughtUp: 90_000),
+            ])
+        },
+        Situation("four voters", "note quorum-size") {
+            $0.setVoters(lastFetches: [100_000, 100_000, 100_000, 100_000])
+        },
+        Situation("the quorum may not be described", "warning quorum-unknown") {
+            $0.quorum = .unknown(reason: "denied")
+        },
+        Situation("a server of another cluster", "error cluster-id-mismatch") {
+            $0.servers = [ServerObservation(address: "x", clusterID: "other")]
+        },
+        Situation("two quorums", "error quorum-disagreement, error metadata-divergence") {
+            cluster in
+            for number: Int32 in 1...2 {
+                var server = ServerObservation(address: "h:\(number)", clusterID: "c")
+                server.quorum = QuorumObservation(
+                    leader: BrokerID(number), epoch: Term(1), highWatermark: Offset(5), voters: [],
+                    observers: [])
+                server.metadata = (BrokerID(number), Offset(5), UInt64(number))
+                cluster.servers.append(server)
+            }
+        },
+    ]
+
+    private static let disks: [Situation] = [
+        Situation("a nearly full disk", "warning disk-space") { $0.setFree(bytes: 9 << 20) },
+        Situation("a full disk", "error disk-space") { $0.setFree(bytes: 4_096) },
+        Situation("a write ran out of space", "error disk-space") {
+            $0[node: 1].directories[0].state = .full
+        },
+        Situation("a full disk with uploaded segments", "error disk-space") {
+            $0.setFree(bytes: 0)
+            $0.setTiered(["isMetadataLoaded": true, "localSize": 900, "remoteSize": 800])
+        },
+        Situation("a disk that fills within hours", "warning disk-space") {
+            $0.setFree(bytes: 50 << 20, lasting: .hours(5))
+        },
+        Situation("a disk that fills within days", "") {
+            $0.setFree(bytes: 50 << 20, lasting: .hours(50))
+        },
+        Situation("a large disk that other files fill", "") {
+            $0[node: 1].directories[0].bytes = Capacity(total: 270 << 30, free: 25 << 30)
+        },
+        Situation("a large disk that the logs fill", "warning disk-space") {
+            $0[node: 1].directories[0].bytes = Capacity(total: 270 << 30, free: 25 << 30)
+            $0[node: 1].logBytes = 30 << 30
+        },
+        Situation("few inodes", "warning disk-inodes") {
+            $0[node: 1].directories[0].inodes = Capacity(total: 1_000, free: 90)
+        },
+        Situation("a write ran out of inodes", "error disk-inodes") {
+            $0[node: 1].directories[0].inodes = Capacity(total: 1_000, free: 20)
+            $0[node: 1].directories[0].state = .full
+        },
+        Situation("a disk cannot be measured", "warning broker-unknown") {
+            $0[node: 1].directories[0].bytes = nil
+        },
+        Situation("a failed directory", "error failed-directory, warning under-replicated") {
+            $0[node: 3].directories[0].state = .offline
+            $0.setISR(1, 2)
+            $0.partition.offlineReplicas = [BrokerID(3)]
+        },
+    ]
+
+    private static let partitions: [Situation] = [
+        Situation("a lagging follower", "warning under-replicated") { $0.setISR(1, 2) },
+        Situation("an unregistered broker", "warning under-replicated") {
+            $0.setISR(1, 2)
+            $0.brokers.removeLast()
+        },
+        Situation("a reassignment", "") {
+            $0.setISR(1, 2)
+            $0.partition.addingReplicas = [BrokerID(3)]
+        },
+        Situation(
+            "a reassignment to a fenced broker", "warning fenced-broker, warning under-replicated"
+        ) {
+            $0.fence(3)
+            $0.partition.addingReplicas = [BrokerID(3)]
+        },
+        Situation(
+            "two running followers lag",
+            "warning under-replicated, warning under-replicated, error below-min-isr"
+        ) { $0.setISR(1) },
+        Situation("no eligible replica", "error leaderless") {
+            $0.setISR()
+            $0.partition.leader = .none
+        },
+        Situation("the eligible replica is down", "warning fenced-broker, error leaderless") {
+            $0.fence(3)
+            $0.setISR()
+            ($0.partition.leader, $0.partition.eligibleLeaders) = (.none, [BrokerID(3)])
+        },
+        Situation("writes fail briefly", "") { $0.fail(.write, seconds: 9) },
+        Situation("writes keep failing", "error writes-failing") { $0.fail(.write, seconds: 10) },
+        Situation("reads keep failing", "error reads-failing") { $0.fail(.read, seconds: 10) },
+    ]
+
+    private static let settings: [Situation] = [
+        Situation("topics cannot be created", "error replication-factor") {
+            $0.brokers[0].replicaSettings = ["default.replication.factor": 4]
+        },
+        Situation("transactions cannot be used", "note replication-factor") {
+            $0.brokers[0].replicaSettings = ["transaction.state.log.replication.factor": 4]
+        },
+        Situation("a single replica", "note replication-factor") {
+            ($0.partition.replicas, $0.partition.minInSync) = ([BrokerID(1)], 1)
+            $0.setISR(1)
+        },
+        Situation("no spare replica", "note min-insync-replicas") { $0.partition.minInSync = 3 },
+        Situation("an impossible minimum", "note min-insync-replicas") {
+            $0.partition.minInSync = 4
+        },
+        Situation("unclean elections", "note unclean-election") {
+            $0.topics[0].allowsUncleanElection = true
+        },
+    ]
+
+    private static let records: [Situation] = [
+        Situation("lost records", "error lost-records") { $0.setAside("lost\t1\t0\tt-0 (x)") },
+        Situation("the leader lacks records", "error missing-records") {
+            $0.setAside("missing\t1\t0\tt-0 offsets 1 to 2")
+        },
+        Situation("a follower lacks records", "warning missing-records") {
+            $0.setAside("missing\t1\t0\tt-0 offsets 1 to 2", on: 2)
+        },
+        Situation("a follower lists only some of its entries", "error corrupt-records") {
+            $0.setAside("corrupt\t9\t0\tt-0 offsets 1 to 2", on: 2)
+        },
+        Situation("set-aside records", "warning set-aside, note set-aside") {
+            $0.setAside("no-loss\t1\t9\tt-0 (x)\ncommitted\t1\t9\tt-0 (x)")
+        },
+        Situation("an unconfirmed recovery", "warning recovery-unconfirmed") {
+            $0.setAside("unconfirmed\t0\t0\t")
+        },
+    ]
+
+    private static let remote: [Situation] = [
+        Situation("remote metadata is loading", "warning remote-metadata") { $0.setTiered([:]) },
+        Situation("a hung upload", "warning remote-upload") {
+            $0.setTiered(["isMetadataLoaded": true, "uploadStallMs": 25_000])
+        },
+        Situation("the upload of a large segment", "") {
+            $0.setTiered([
+                "isMetadataLoaded": true, "uploadStallMs": 25_000, "uploadLagBytes": 1 << 30,
+                "uploadLagSegments": 1,
+            ])
+        },
+        Situation("a failed upload", "warning remote-upload") { $0.failRemote("upload") },
+        Situation("wrong credentials", "error remote-upload") {
+            $0.failRemote("upload", cause: "access-denied")
+        },
+        Situation("a missing object", "error remote-read") {
+            $0.failRemote("read", cause: "missing-object")
+        },
+        Situation("an old failed read", "note remote-read") {
+            $0.failRemote("read", ageMs: 400_000)
+        },
+        Situation("a failed deletion", "warning remote-delete") { $0.failRemote("delete") },
+        Situation("a leader cannot start", "error remote-lead") { $0.failRemote("lead") },
+        Situation("lost producer snapshots", "error remote-restore") { $0.failRemote("restore") },
+        Situation("no store", "error remote-configure") { $0.failRemote("configure") },
+        Situation("a follower cannot start", "warning remote-follow") { $0.failRemote("follow") },
+        Situation("a lost topic config", "warning remote-enable") {
+            $0.failRemote("enable", cause: "topic-not-tiered")
+        },
+    ]
+}
+
+extension ClusterObservations {
+    fileprivate mutating func expireCertificate(inHours hours: Int64) {
+        self[node: 1].certificates = [.init(listener: "SSL", expiresAt: now + .hours(hours))]
+    }
+
+    fileprivate mutating func fail(_ operation: FailingRequests.Operation, seconds: Int) {
+        let failing = FailingRequests(
+            partition: partition.name, operation: operation, duration: .seconds(seconds), cause: "x"
+        )
+        self[node: 1].failingRequests = [failing]
+    }
+}
