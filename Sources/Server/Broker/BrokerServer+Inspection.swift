@@ -2,7 +2,7 @@ internal import ClusterMembership
 internal import Controller
 internal import KRaftServer
 internal import LogManager
-internal import LogStorage
+public import LogStorage
 public import Metadata
 public import Model
 public import Ports
@@ -200,6 +200,13 @@ extension BrokerServer {
         where !partition.isUnconfirmed {
             body(partition.fingerprint) { partition.replicaStatus }
         }
+    }
+
+    /// Returns the decisions with which the logs that `loop` owns were recovered. Call only on that loop.
+    public func recoveryBranches(on loop: any EventLoop) -> Set<RecoveryBranch> {
+        guard let shard = shards.first(where: { $0.loop === loop }) else { return [] }
+        return Set(
+            shard.take().replicaManager.partitions.values.flatMap(\.log.recoveryReport.branches))
     }
 }
 

@@ -46,6 +46,8 @@ public final class SimulatedNode: @unchecked Sendable {
     var objectStore: SimulatedObjectStore?
     /// The time until which `start` has no effect, because the host is away.
     var absentUntil = Instant.zero
+    /// The decisions that the recovery planner has made for this node's partitions.
+    private(set) var recoveryBranches: Set<RecoveryBranch> = []
     /// The metrics of the node's latest process.
     private(set) var metrics = Metrics()
     /// True while the node serves clients.
@@ -256,7 +258,7 @@ public final class SimulatedNode: @unchecked Sendable {
     ) {
         // The last observed state of each replica, in the loop's iteration order. Unchanged replicas are skipped.
         var seen: [ReplicaFingerprint] = []
-        loop.afterTurn = { [checker, disk] in
+        loop.afterTurn = { [unowned self, checker, disk] in
             guard let shardStatus = server.shardStatus(on: loop) else { return }
             if shardStatus.hasOfflineDirectory, !disk.hasFailed, loop.process.isAlive {
                 checker.report(
@@ -265,6 +267,12 @@ public final class SimulatedNode: @unchecked Sendable {
             }
             let isSuspect = checker.observe(shardStatus, of: incarnation.node) {
                 server.shardImage(on: loop)
+            }
+            let knownCount = seen.count
+            defer {
+                if seen.count > knownCount {
+                    recoveryBranches.formUnion(server.recoveryBranches(on: loop))
+                }
             }
             var index = 0
             server.forEachReplica(on: loop) { summary, status in

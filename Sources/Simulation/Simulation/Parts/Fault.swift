@@ -20,6 +20,10 @@ enum Fault: String, CaseIterable, Sendable {
     case diskStall, slowDisk, fullDisk, failedSync, ignoredSync, diskReplacement, directoryFailure
     /// A bit of a segment flips, or a segment is deleted or shortened.
     case segmentDamage
+    /// A bit flips in the base offset of a batch, which the batch's checksum does not cover.
+    case baseOffsetDamage
+    /// A bit of a transaction index flips while its broker is down.
+    case transactionIndexDamage
     case checkpointFailure, descriptorShortage
     /// One broker's disk or link is so slow, and for so long, that the cluster must work around it.
     case slowBroker
@@ -55,7 +59,8 @@ enum Fault: String, CaseIterable, Sendable {
             .electionStorm, .leaderMove, .linkCut, .isolation, .networkPartition, .slowLinks,
             .halfOpenConnections, .delayedConnection, .diskStall, .slowDisk, .fullDisk, .failedSync,
             .ignoredSync, .diskReplacement, .directoryFailure, .segmentDamage, .descriptorShortage,
-            .storeErrors, .storeOutage, .damagedObjects, .lostDerivedFiles, .backupCrash:
+            .storeErrors, .storeOutage, .damagedObjects, .lostDerivedFiles, .backupCrash,
+            .baseOffsetDamage, .transactionIndexDamage:
             .random
         case .powerLossAfterTruncation, .isrExpansionFailure, .checkpointFailure: .triggered
         case .slowBroker, .uncleanElection, .restoredBroker, .restoredController, .duplicateBroker,
@@ -71,6 +76,7 @@ enum Fault: String, CaseIterable, Sendable {
             .storeErrors: [.tiering, .backup], .storeOutage: [.tiering],
             .damagedObjects: [.tiering], .lostDerivedFiles: [.tiering],
             .uncleanElection: [.tiering], .backupCrash: [.backup], .clusterRestore: [.backup],
+            .transactionIndexDamage: [.transactions],
         ]
         return table[self] ?? []
     }
@@ -90,7 +96,7 @@ enum Fault: String, CaseIterable, Sendable {
     func conflicts(with other: Fault) -> Bool { excludes(other) || other.excludes(self) }
 
     private func excludes(_ other: Fault) -> Bool {
-        let losses = Self.replicaLosses.union([.segmentDamage])
+        let losses = Self.replicaLosses.union([.segmentDamage, .baseOffsetDamage])
         // The scripted faults cut the power, which a disk that ignores fsync does not survive.
         let isScripted = other.timing == .episode || other.timing == .last
         return losses.contains(self) && losses.contains(other)

@@ -32,9 +32,11 @@ extension FaultInjector: SwarmPart {
             replaceDisk(of: node)
             return replaced != nil
         }
-        if fault == .segmentDamage {
+        if fault == .segmentDamage || fault == .baseOffsetDamage {
             let damaged = bitFlipNode.map { cluster[Int($0.rawValue)] }
-            return flipBit(on: damaged ?? cluster.pick(cluster.brokers))
+            return flipBit(
+                on: damaged ?? cluster.pick(cluster.brokers),
+                inBaseOffset: fault == .baseOffsetDamage)
         }
         let actions: [Fault: (SimulatedNode) -> Void] = [
             .directoryFailure: failDirectory, .descriptorShortage: changeDescriptorSupply,

@@ -224,15 +224,22 @@ final class FaultInjector {
     /// Flips one bit in a batch that all other replicas have, or occasionally removes the batch with its segment.
     /// Returns false if the node has no such batch.
     @discardableResult
-    func flipBit(on node: SimulatedNode) -> Bool {
+    func flipBit(on node: SimulatedNode, inBaseOffset: Bool = false) -> Bool {
         guard node.role.isBroker, replaced == nil, bitFlipNode == nil || bitFlipNode == node.id
         else { return false }
         let topicPartition = corruptiblePartitions[
             cluster.randomInt(0...corruptiblePartitions.count - 1)]
-        let batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
+        var batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
+        if inBaseOffset {
+            // The checker would take a batch that moves above the committed end for a newly committed batch.
+            let limit = cluster.checker.committedEnd(of: topicPartition) - 8
+            batches.removeAll { $0.offsets.upperBound > limit }
+        }
         guard !batches.isEmpty else { return false }
         let batch = batches[cluster.randomInt(0...batches.count - 1)]
-        let byte = cluster.randomInt(Self.firstCorruptibleByte...batch.bytes.count - 1)
+        // Byte 7 is the lowest byte of the base offset.
+        let byte =
+            inBaseOffset ? 7 : cluster.randomInt(Self.firstCorruptibleByte...batch.bytes.count - 1)
         bitFlipNode = node.id
         cluster.checker.recordCorruption(of: topicPartition, on: node.id)
         // The marker that lists a segment becomes durable with a later segment.
@@ -245,7 +252,8 @@ final class FaultInjector {
             "disk of node \(node.id.rawValue) flips a bit of \(topicPartition) at "
                 + "\(batch.offsets.lowerBound.rawValue), byte \(byte) of the batch")
         node.disk.flipBit(
-            cluster.randomInt(0...7), ofByte: batch.bytes.lowerBound + byte, in: batch.path)
+            cluster.randomInt(0...(inBaseOffset ? 2 : 7)), ofByte: batch.bytes.lowerBound + byte,
+            in: batch.path)
         onBitFlip(topicPartition)
         return true
     }

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import ClientRuntime
 internal import Model
 internal import SimulatedIO
@@ -61,6 +62,27 @@ final class TransactionWorkload: SwarmPart {
         producers[number] = startProducer(number)
         // In half of the cases, the new producer starts while the old producer is still running.
         cluster.time.schedule(after: .milliseconds(cluster.pick([0, 500]))) { former.crash() }
+    }
+
+    /// Restarts a broker after a bit of one of its transaction indexes has flipped.
+    func inject(_ fault: Fault) -> Bool {
+        guard fault == .transactionIndexDamage else { return false }
+        let node = cluster.pick(cluster.brokers)
+        let indexes = node.disk.paths.filter { $0.hasSuffix(".txnindex") }.compactMap { path in
+            node.disk.durableBytes(of: path).map { (path: path, size: $0.count) }
+        }.filter {
+            $0.size > 0
+                && $0.path.split(separator: "/").dropLast().last?.hasPrefix(workload.topic.text)
+                    == true
+        }
+        guard !indexes.isEmpty else { return false }
+        let index = cluster.pick(indexes)
+        node.kill()
+        cluster.timeline.add("disk of node \(node.id.rawValue) flips a bit of \(index.path)")
+        let hasFlipped = node.disk.flipBit(
+            cluster.randomInt(0...7), ofByte: cluster.randomInt(0...index.size - 1), in: index.path)
+        node.start()
+        return hasFlipped
     }
 
     func stop() { for producer in producers { producer.finish() } }

@@ -1,11 +1,16 @@
+internal import LogStorage
+
 /// The pairs of a feature and a fault that swarm runs have reached. A run reaches a pair if the feature has had an
-/// observable effect, and the fault was injected.
+/// observable effect, and the fault was injected. The coverage also has the decisions of the recovery planner.
 public struct SwarmCoverage: Sendable {
     private var features: [Fault: Set<Feature>] = [:]
 
+    private var branches: Set<RecoveryBranch> = []
+
     public init() {}
 
-    init(features: [Feature], faults: Set<Fault>) {
+    init(features: [Feature], faults: Set<Fault>, branches: Set<RecoveryBranch> = []) {
+        self.branches = branches
         for fault in faults { self.features[fault] = Set(features) }
     }
 
@@ -14,13 +19,17 @@ public struct SwarmCoverage: Sendable {
     /// Adds the pairs that another run has reached.
     public mutating func add(_ other: SwarmCoverage) {
         features.merge(other.features) { $0.union($1) }
+        branches.formUnion(other.branches)
     }
 
-    /// A line with the number of reached pairs and the number of possible pairs.
+    /// A line with the number of reached pairs, and a line with the planner's decisions that no run has reached.
     public var summary: String {
         let possible = Fault.allCases.map { Self.possibleFeatures(with: $0).count }.reduce(0, +)
         let missing = Fault.allCases.map { missingFeatures(with: $0).count }.reduce(0, +)
-        return "\(possible - missing) of \(possible) pairs of a feature and a fault were reached"
+        let unreached = RecoveryBranch.allCases.filter { !branches.contains($0) }.map(\.rawValue)
+        return "\(possible - missing) of \(possible) pairs of a feature and a fault were reached\n"
+            + "branches of the recovery planner that were not reached: "
+            + (unreached.isEmpty ? "none" : unreached.joined(separator: " "))
     }
 
     /// One line for each fault, with the features with which the fault has and has not occurred.

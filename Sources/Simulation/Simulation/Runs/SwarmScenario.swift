@@ -1,3 +1,4 @@
+internal import LogStorage
 internal import Model
 internal import SimulatedIO
 
@@ -56,7 +57,9 @@ final class SwarmScenario {
     }
 
     var coverage: SwarmCoverage {
-        SwarmCoverage(features: parts.flatMap(\.usedFeatures), faults: injector.injectedFaults)
+        SwarmCoverage(
+            features: parts.flatMap(\.usedFeatures), faults: injector.injectedFaults,
+            branches: Set(cluster.nodes.flatMap(\.recoveryBranches)))
     }
 
     /// Runs the simulation until it completes or an invariant is violated.
@@ -216,6 +219,8 @@ extension ClusterSpec {
             "auto.create.topics.enable=false",
             "min.insync.replicas=\(selection.has(.minISROne) ? 1 : 2)",
         ]
-        if selection.has(.segmentDamage) { settings.append("log.scrub.interval.ms=2000") }
+        if selection.has(.segmentDamage) || selection.has(.baseOffsetDamage) {
+            settings.append("log.scrub.interval.ms=2000")
+        }
     }
 }
