@@ -31,6 +31,10 @@ extension ClusterObservations {
         let broker = "Broker \(id.rawValue)"
         let entries = "\(summary.entries) \(summary.entries == 1 ? "entry" : "entries")"
         let evidence = "\(entries), \(summary.bytes) bytes: \(summary.examples)"
+        let repairs: [Remedy] = [
+            .startOtherReplicas, .restoreFiles(of: id),
+            .acceptLoss(of: summary.partitions.first, on: id),
+        ]
         switch summary.impact {
         case "lost":
             return HealthFinding(
@@ -41,14 +45,12 @@ extension ClusterObservations {
             return HealthFinding(
                 .error, .missingRecords,
                 "\(broker) lacks records, because segment files were deleted, emptied or shortened.",
-                evidence: summary.examples,
-                remedies: [.startOtherReplicas, .restoreFiles(of: id), .acceptLoss(on: id)])
+                evidence: summary.examples, remedies: repairs)
         case "corrupt":
             return HealthFinding(
                 .error, .corruptRecords,
                 "\(broker) has corrupt records that it could not repair from another replica.",
-                evidence: summary.examples,
-                remedies: [.startOtherReplicas, .restoreFiles(of: id), .skipRecords])
+                evidence: summary.examples, remedies: repairs)
         case "no-loss":
             return HealthFinding(
                 .note, .setAside, "\(broker) has set aside data that was repaired or superseded.",

@@ -134,11 +134,11 @@ extension NodeObservations {
             ("an object is corrupt or truncated", [.restoreObjects, .skipRecords])
         case "encryption": ("an encryption key is missing or wrong", [.listEncryptionKeys])
         case "foreign-bucket":
-            ("another cluster uses the same bucket and prefix", [.separatePrefixes])
+            ("another cluster uses the same bucket and prefix", [.separatePrefixes, .takeOverPrefix])
         case "metadata":
             (
                 "the topic __remote_log_metadata is unavailable or incomplete",
-                [.explainRemoteMetadata]
+                [.explainRemoteMetadata, .rebuildRemoteIndex]
             )
         case "local-log": ("a local segment cannot be read", [.readLog(of: id)])
         default: ("the object store rejects its requests", [.correctStoreRequest])

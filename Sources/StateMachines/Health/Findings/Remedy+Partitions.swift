@@ -94,11 +94,13 @@ extension Remedy {
                 + "names from a backup, and start the broker")
     }
 
-    static func acceptLoss(on id: BrokerID) -> Remedy {
+    static func acceptLoss(of partition: TopicPartition?, on id: BrokerID) -> Remedy {
         .discarding(
-            "the missing records, and the transactions whose markers are among them",
-            "if no backup exists, create the accept-loss file in the partition's directory on broker "
-                + "\(id.rawValue), which cannot be undone")
+            "the damaged records, and the transactions whose markers are among them",
+            "if no backup exists, stop broker \(id.rawValue), accept the loss of each partition on its machine, "
+                + "and start the broker",
+            run: "martlet storage accept-loss -c FILE "
+                + Identifier(partition?.description ?? "PARTITION").formattedAsShellOption("partition"))
     }
 
     static let skipRecords = discarding(
@@ -153,6 +155,15 @@ extension Remedy {
 
     static let listEncryptionKeys = keepingData(
         "list every key pair that has ever encrypted a segment in rsm.config.encryption.key.pairs")
+
+    static let rebuildRemoteIndex = keepingData(
+        "if the topic has lost records, rebuild the list of remote segments from the bucket",
+        run: "martlet tiered-storage repair --config FILE")
+
+    static let takeOverPrefix = discarding(
+        "the other cluster's remote records, which this cluster may then delete",
+        "only if this cluster replaces the other cluster, take the prefix over",
+        run: "martlet tiered-storage take-over --config FILE")
 
     static let separatePrefixes = keepingData("give each cluster a prefix of its own")
 
