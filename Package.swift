@@ -90,7 +90,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("TimeFormats", uses: "Platform", "TextFormats"),
         module("ObjectAccess", uses: "HTTP"),
         module("ObjectStore", uses: "Cryptography", "HTTPClient", "ObjectAccess", "TimeFormats"),
-        module("RemoteStorage", uses: "Cryptography", "ObjectAccess", "Records"),
+        module("RemoteStorage", uses: "Cryptography", "ObjectAccess", "RemoteLogMetadata"),
         module("SQLClient", uses: "CSQL", "Platform"),
         module(
             "IdentityProviders", uses: "CKerberos", "Cryptography", "HTTPClient", "TextFormats",

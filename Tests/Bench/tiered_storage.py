@@ -35,6 +35,8 @@ DELAY = 0.030
 DOWNLOAD_CONNECTIONS, DOWNLOAD_RANGE = 10, 8 << 20
 ARCHIVE = Load(client="librdkafka", records=1_000_000, partitions=1)
 STEADY = Load(client="librdkafka", records=200_000, partitions=1, rate=10_000, linger=0)
+# The rate of the paced remote reads in bytes per second, which leaves about half of two cores idle.
+PACED_RATE = 100_000_000
 CONSUMERS, REMOTE_SEGMENTS = 200, 1_000_000
 SEGMENT_BYTES, CACHE_BYTES = 64 << 20, 256 << 20
 METADATA_COUNT = "kafka_server_brokertopicmetrics_remotelogmetadatacount"
@@ -185,15 +187,21 @@ def measure_latency(table, runs, cluster, loads, programs, *, has_separate_cores
     that reads at full speed without tiered storage."""
     archive, steady = loads
     layout, policy = ("separate cores", os.SCHED_IDLE) if has_separate_cores else ("shared cores", os.SCHED_OTHER)
-    alone, uploading, reading = [], [], {"archive": [], "local": []}
+    alone, uploading, paced, reading = [], [], [], {"archive": [], "local": []}
     for _ in range(runs):
         alone.append(produce_p99(cluster, steady, programs))
         uploading.append(produce_p99(cluster, steady, programs, is_tiered=True) / alone[-1])
+        with (
+            cluster.broker_config("remote.log.manager.fetch.max.bytes.per.second", PACED_RATE),
+            reading_repeatedly(partial(read_archive, cluster, archive, programs), policy),
+        ):
+            paced.append(produce_p99(cluster, steady, programs) / alone[-1])
         for topic, ratios in reading.items():
             with reading_repeatedly(partial(read_archive, cluster, archive, programs, topic), policy):
                 ratios.append(produce_p99(cluster, steady, programs) / alone[-1])
     table.row(f"tiered, {layout}: produce p99 alone", alone, "ms")
     table.row(f"tiered, {layout}: p99 while uploading", uploading, "x")
+    table.row(f"tiered, {layout}: p99 during remote reads at {PACED_RATE // 10**6} MB/s", paced, "x")
     table.row(f"tiered, {layout}: p99 during remote reads", reading["archive"], "x")
     table.row(f"tiered, {layout}: p99 during local reads", reading["local"], "x")
 

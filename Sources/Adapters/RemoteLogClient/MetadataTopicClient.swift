@@ -36,5 +36,12 @@ public final class MetadataTopicClient: RemoteLogMetadataClient {
         session.post { $0.submit(values: values, key: key, completion: completion) }
     }
 
+    public func changeClusterConfig(
+        _ name: String, _ operation: ListConfigOperation, _ values: [String],
+        completion: @escaping Completion
+    ) {
+        session.post { $0.changeClusterConfig(name, operation, values, completion: completion) }
+    }
+
     public func close() { session.run { $0.close() } }
 }

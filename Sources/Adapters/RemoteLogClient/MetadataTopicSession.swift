@@ -7,6 +7,8 @@ internal import RemoteLogMetadata
 internal import ServerCore
 internal import Telemetry
 internal import TieredStorage
+internal import Wire
+internal import WireMessages
 
 /// The producer, consumer and admin client of `__remote_log_metadata`, and the pending requests that use them. Confined
 /// to one event loop.
@@ -98,6 +100,27 @@ final class MetadataTopicSession {
             lookUpEnds()
         }
         scheduleCheck()
+    }
+
+    func changeClusterConfig(
+        _ name: String, _ operation: ListConfigOperation, _ values: [String],
+        completion: @escaping RemoteLogMetadataClient.Completion
+    ) {
+        guard let admin = clients?.admin else { return completion("The client is not connected.") }
+        var config = IncrementalAlterConfigsRequest.AlterableConfig()
+        (config.name, config.configOperation) = (name, operation.rawValue)
+        config.value = values.joined(separator: ",")
+        var resource = IncrementalAlterConfigsRequest.AlterConfigsResource()
+        (resource.resourceType, resource.configs) = (ConfigResource.Kind.broker.rawValue, [config])
+        var request = IncrementalAlterConfigsRequest()
+        request.resources = [resource]
+        admin.send(request, within: Self.requestTimeout) { result in
+            guard let outcome = result.value?.message.responses.first else {
+                return completion(result.error?.description ?? "The response is empty.")
+            }
+            completion(
+                outcome.errorCode == .none ? nil : outcome.errorMessage ?? "\(outcome.errorCode)")
+        }
     }
 
     func close() {

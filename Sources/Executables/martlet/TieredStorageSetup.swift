@@ -79,7 +79,8 @@ struct TieredStorageSetup {
             log.write(.warn, "objectStoreWarning", peer: "store", ["cause": $0])
         }
         let manager = try RemoteStorageManager(
-            store: store, settings: storage, fileSystem: world.fileSystem, entropy: world.entropy)
+            store: store, settings: storage, fileSystem: world.fileSystem, entropy: world.entropy,
+            storeVerifiesUploads: { store.verifiesUploads })
         let runtime = try ClientThread.startPermanently(
             name: "remote-metadata", identityProvider: identityProvider)
         let isS3 = if case .s3 = storage.location { true } else { false }

@@ -66,6 +66,13 @@ extension HTTPClientResponse {
     /// may quote the request with its session token.
     var errorCode: String { String((xmlElementText("Code") ?? "").prefix(64)) }
 
+    /// The store's explanation of an error, shortened and without control characters, or nil if there is none.
+    var errorMessage: String? {
+        guard let text = xmlElementText("Message"), !text.isEmpty else { return nil }
+        let scalars = (S3ListingPage.unescape(text) ?? text).unicodeScalars.prefix(300)
+        return String(scalars.map { $0.value < 0x20 || $0.value == 0x7f ? " " : Character($0) })
+    }
+
     /// Returns the text of the first XML element with this name. AWS's responses do not need a full XML parser.
     func xmlElementText(_ name: String) -> String? {
         let pieces = body.array.split(separator: UInt8(ascii: "<"))

@@ -50,6 +50,8 @@ package final class S3Client {
     private let objectHeaders: [HTTPHeaderField]
     private let sendsCRC32C: Bool
     private var provider: CredentialsProvider
+    /// False once the store has accepted an upload request without returning the request's CRC-32C.
+    private(set) var areUploadsVerified = true
 
     package convenience init(
         _ configuration: S3Configuration, environment: any ObjectStoreEnvironment
@@ -265,6 +267,12 @@ package final class S3Client {
             if case .server(let url, _, _) = proxy { " through the proxy \(url)" } else { "" }
         let response = try environment.perform(
             request, to: "S3 at \(signer.host)\(route)", via: proxy)
+        if operation.method == "PUT", response.isSuccess,
+            operation.checksum == nil
+                || response.header("x-amz-checksum-crc32c") != operation.checksum
+        {
+            areUploadsVerified = false
+        }
         guard response.isSuccess || codes.contains(response.errorCode) else {
             throw handleErrorResponse(to: operation, response)
         }
@@ -322,6 +330,7 @@ package final class S3Client {
         }
         let message =
             "S3 returned HTTP \(response.status) \(code) for \(operation.method) s3://\(bucket)/\(operation.key)."
+            + (response.errorMessage.map { " The store's message is: \($0)" } ?? "")
         if response.status >= 500 || response.status == 429 || Self.retriableCodes.contains(code) {
             return ObjectStoreError(.unavailable, message, isRetriable: true)
         }

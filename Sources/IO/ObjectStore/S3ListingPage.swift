@@ -40,7 +40,7 @@ struct S3ListingPage {
     }
 
     /// Replaces XML's entity and character references. Returns nil if a reference is malformed.
-    private static func unescape(_ text: String) -> String? {
+    static func unescape(_ text: String) -> String? {
         let pieces = text.utf8.split(separator: UInt8(ascii: "&"), omittingEmptySubsequences: false)
         var result = String(Substring(pieces[0]))
         for piece in pieces.dropFirst() {

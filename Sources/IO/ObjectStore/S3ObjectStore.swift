@@ -4,6 +4,7 @@ internal import Model
 internal import ObjectAccess
 internal import Platform
 internal import Ports
+internal import Synchronization
 
 /// An object store in an S3 bucket. Content that is larger than one part is sent as a multipart upload.
 final class S3ObjectStore: BlockingObjectStore {
@@ -18,6 +19,9 @@ final class S3ObjectStore: BlockingObjectStore {
     private let warn: @Sendable (String) -> Void
     /// The idle clients. A client is not thread-safe, so each request borrows a client from this pool.
     private let idleClients = ConditionMonitor<[S3Client]>([])
+    private let hasUnverifiedUpload = Atomic(false)
+
+    var verifiesUploads: Bool { !hasUnverifiedUpload.load(ordering: .acquiring) }
 
     convenience init(
         _ location: S3Location, connectionsMax: Int, partsInFlight: Int,
@@ -99,7 +103,7 @@ final class S3ObjectStore: BlockingObjectStore {
         throws(ObjectStorageError) -> Bool
     {
         let client = try borrowClient()
-        defer { idleClients.withLock { $0.append(client) } }
+        defer { returnClient(client) }
         let upload = try converting { () throws(ObjectStoreError) in try client.createUpload(key) }
         var isComplete = false
         defer { if !isComplete { abort(upload, of: key, with: client) } }
@@ -176,11 +180,16 @@ final class S3ObjectStore: BlockingObjectStore {
         return S3Client(try configuration.get(), environment: environment)
     }
 
+    private func returnClient(_ client: S3Client) {
+        if !client.areUploadsVerified { hasUnverifiedUpload.store(true, ordering: .releasing) }
+        idleClients.withLock { $0.append(client) }
+    }
+
     private func withClient<Value>(_ request: (S3Client) throws(ObjectStoreError) -> Value)
         throws(ObjectStorageError) -> Value
     {
         let client = try borrowClient()
-        defer { idleClients.withLock { $0.append(client) } }
+        defer { returnClient(client) }
         return try converting { () throws(ObjectStoreError) in try request(client) }
     }
 

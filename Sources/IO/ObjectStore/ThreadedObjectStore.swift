@@ -29,6 +29,12 @@ protocol BlockingObjectStore: Sendable {
         throws(ObjectStorageError)
     func delete(_ key: String) throws(ObjectStorageError)
     func list(prefix: String, after key: String?) throws(ObjectStorageError) -> ObjectListing
+    /// True if the store has confirmed the checksum of every upload that has succeeded.
+    var verifiesUploads: Bool { get }
+}
+
+extension BlockingObjectStore {
+    var verifiesUploads: Bool { false }
 }
 
 extension ObjectListing {
@@ -142,6 +148,9 @@ public final class ThreadedObjectStore: ObjectStorage {
             try backend.list(prefix: prefix, after: key)
         }
     }
+
+    /// True if the store has confirmed the checksum of every upload that has succeeded. A directory confirms nothing.
+    public var verifiesUploads: Bool { backend.verifiesUploads }
 
     /// Resizes the reader thread pool and the upload thread pool. Requests in progress are not interrupted.
     public func resizeThreadPools(readThreads: Int, writeThreads: Int) {

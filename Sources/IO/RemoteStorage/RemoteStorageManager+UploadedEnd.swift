@@ -34,13 +34,16 @@ extension RemoteStorageManager {
     /// Finds the offset after the last record that the store has for a partition. The result is nil if the partition
     /// has no segment with a manifest.
     ///
-    /// This method lists all objects of the partition, and then reads at most five manifests. The result also counts
-    /// the segments that an unclean election has discarded.
+    /// This method lists the objects of the segments that start at or above `start`, and then reads at most five
+    /// manifests. The result also counts the segments that an unclean election has discarded.
     public func findUploadedEnd(
-        topic: String, topicID: UUID, partition: Int32, completion: @escaping Completion<Offset?>
+        topic: String, topicID: UUID, partition: Int32, from start: Offset = .zero,
+        completion: @escaping Completion<Offset?>
     ) {
         let prefix = keys.partitionPrefix(topic: topic, topicID: topicID, partition: partition)
-        listSegments(prefix: prefix, after: nil, earlier: Candidates(), completion: completion)
+        listSegments(
+            prefix: prefix, after: start > .zero ? prefix + RemoteObjectKeys.padded(start) : nil,
+            earlier: Candidates(), completion: completion)
     }
 
     private func listSegments(
@@ -83,7 +86,7 @@ extension RemoteStorageManager {
             switch result {
             case .failure(let error): completion(.failure(error))
             case .success(let manifest):
-                guard let last = manifest.document.endOffset, last >= name.startOffset,
+                guard let last = manifest.document.summary?.endOffset, last >= name.startOffset,
                     last.rawValue < Int64.max
                 else {
                     let key = keys.key(.manifest, of: name)

@@ -28,15 +28,20 @@ public final class RemoteStorageManager: Sendable {
     private let settings: RemoteStorageSettings
     private let keyPairs: KeyPairRing?
     private let entropy: any RandomSource
+    let storeVerifiesUploads: @Sendable () -> Bool
 
     /// Creates a manager. If encryption is enabled, this initializer blocks while it reads and checks the key files.
+    ///
+    /// - Parameter storeVerifiesUploads: Returns true if the store has confirmed the checksums of all uploads so far.
+    ///   Otherwise the manager reads each uploaded object back.
     public init(
         store: any ObjectStorage, settings: RemoteStorageSettings, fileSystem: any FileSystem,
-        entropy: any RandomSource
+        entropy: any RandomSource, storeVerifiesUploads: @escaping @Sendable () -> Bool = { false }
     ) throws(RemoteStorageError) {
         self.store = store
         self.settings = settings
         self.entropy = entropy
+        self.storeVerifiesUploads = storeVerifiesUploads
         keys = RemoteObjectKeys(prefix: settings.keyPrefix)
         keyPairs = try settings.encryption.map { encryption throws(RemoteStorageError) in
             try KeyPairRing(encryption, fileSystem: fileSystem)
@@ -45,14 +50,15 @@ public final class RemoteStorageManager: Sendable {
 
     // MARK: Uploading
 
-    /// Uploads the log, the indexes and the manifest, in this order. After a failure, some of the objects may exist,
-    /// and the caller must `delete` the segment.
+    /// Uploads the log, the indexes and the manifest, in this order. A success proves that the store has these bytes.
+    /// After a failure, some of the objects may exist, and the caller must `delete` the segment.
     public func upload(_ upload: SegmentUpload, completion: @escaping Completion<UploadedSegment>) {
         let cipher = keyPairs == nil ? nil : SegmentCipher.random(using: entropy)
         let encryption = UploadEncryption(cipher: cipher, entropy: entropy)
         let log = ChunkedLogContent(upload, settings: settings, encryption: encryption)
-        let indexes = IndexesContent(upload.indexes, encryption: encryption)
         write(log, as: .log, of: upload.name, orFail: completion) { [self] in
+            let sources = upload.indexes.merging(log.builtIndexes) { given, _ in given }
+            let indexes = IndexesContent(sources, encryption: encryption)
             write(indexes, as: .indexes, of: upload.name, orFail: completion) { [self] in
                 writeManifest(
                     of: upload, chunks: log.chunkIndex, indexes: indexes.ranges, cipher: cipher,
@@ -109,9 +115,8 @@ public final class RemoteStorageManager: Sendable {
         orFail fail: @escaping Completion<UploadedSegment>,
         then next: @escaping @Sendable () -> Void
     ) {
-        // The key contains the unique ID of this upload, so the store needs no support for conditional writes.
-        store.write(keys.key(kind, of: name), content: content, mode: .overwrite) { result in
-            if case .failure(let error) = result { fail(.failure(.store(error))) } else { next() }
+        writeVerified(content, to: keys.key(kind, of: name)) { result in
+            if case .failure(let error) = result { fail(.failure(error)) } else { next() }
         }
     }
 
@@ -184,7 +189,7 @@ public final class RemoteStorageManager: Sendable {
 
     /// Reads and decodes a range that the manifest refers to. An object that ends before the end of the range is
     /// reported as corrupt.
-    private func readExactly<Value>(
+    func readExactly<Value>(
         _ range: Range<Int64>, of key: String, completion: @escaping Completion<Value>,
         decode: @escaping @Sendable (SharedBytes) throws(MalformedData) -> Value
     ) {
@@ -202,15 +207,22 @@ public final class RemoteStorageManager: Sendable {
 
     // MARK: Deleting
 
+    /// Writes the mark which shows that a segment is deleted, although its objects still exist (decision 0371).
+    public func markAsDeleted(_ name: RemoteSegmentName, completion: @escaping Completion<Void>) {
+        store.write(keys.deletionMarkKey(of: name), bytes: .empty, mode: .overwrite) {
+            completion($0.mapError(RemoteStorageError.store))
+        }
+    }
+
     /// Deletes all existing objects of a segment. The manifest is deleted first, so a manifest never refers to deleted
-    /// data.
+    /// data. The deletion mark is deleted last.
     public func delete(_ segment: RemoteSegment, completion: @escaping Completion<Void>) {
         let stems: [String]
         do { stems = try keyStems(of: segment) } catch { return completion(.failure(error)) }
         let objects = RemoteObjectKind.allCases.reversed().flatMap { kind in
             stems.map { $0 + kind.rawValue }
         }
-        delete(objects[...], completion: completion)
+        delete((objects + [keys.deletionMarkKey(of: segment.name)])[...], completion: completion)
     }
 
     private func delete(_ objects: ArraySlice<String>, completion: @escaping Completion<Void>) {
@@ -239,7 +251,7 @@ public final class RemoteStorageManager: Sendable {
 }
 
 extension Result<SharedBytes, ObjectStorageError> {
-    fileprivate func decoded<Value>(by decode: (SharedBytes) throws(RemoteStorageError) -> Value)
+    func decoded<Value>(by decode: (SharedBytes) throws(RemoteStorageError) -> Value)
         -> Result<Value, RemoteStorageError>
     {
         mapError(RemoteStorageError.store).flatMap { bytes in

@@ -39,6 +39,11 @@ final class ChunkedLogContent: ObjectContent {
             compressedSizes: progress.withLock { $0.compressedSizes })
     }
 
+    /// The indexes that the upload has built. The value is valid only after `nextPiece` has returned the last piece.
+    var builtIndexes: [RemoteIndexKind: SegmentUpload.Source] {
+        progress.withLock { $0.verifier?.indexBuilder?.finish() ?? [:] }
+    }
+
     func nextPiece() throws(ObjectStorageError) -> SharedBytes? {
         try progress.withLock { progress throws(ObjectStorageError) -> SharedBytes? in
             let start = progress.position

@@ -1,4 +1,5 @@
 public import Bytes
+public import Model
 public import Ports
 
 /// A sealed segment with its indexes, which is the input of `RemoteStorageManager.upload`.
@@ -47,6 +48,11 @@ public struct SegmentUpload: Sendable {
     /// The indexes in Kafka's formats. A missing index is stored as an empty index, except that a missing transaction
     /// index is omitted.
     public let indexes: [RemoteIndexKind: Source]
+    /// The number of bytes between two entries of the offset index. If this value is set and `log` is a file, the
+    /// upload builds the offset index and the time index from the batches, so that the indexes match the batches.
+    public var indexInterval: Int?
+    /// Called on a thread of the store if the batch that should contain the given offset is corrupt.
+    public var onCorruption: (@Sendable (Offset) -> Void)?
 
     public init(
         name: RemoteSegmentName, summary: Summary, log: Source, indexes: [RemoteIndexKind: Source]

@@ -13,12 +13,18 @@ struct SegmentVerifier {
     private let endOffset: Offset
     /// The position of the first batch that has not been verified.
     private var position = 0
-    private var nextOffset = Offset.zero
+    private var nextOffset: Offset
+    private let onCorruption: (@Sendable (Offset) -> Void)?
+    private(set) var indexBuilder: SegmentIndexBuilder?
 
     /// Returns nil if the segment is not read from a file.
     init?(_ upload: SegmentUpload) {
         guard case .file(let file, _) = upload.log else { return nil }
         (source, path, endOffset) = (upload.log, file.path, upload.summary.endOffset)
+        (nextOffset, onCorruption) = (upload.name.startOffset, upload.onCorruption)
+        indexBuilder = upload.indexInterval.map {
+            SegmentIndexBuilder(baseOffset: upload.name.startOffset, interval: $0)
+        }
     }
 
     /// Verifies the batches that start in `piece`, which holds the file's bytes from position `start`. The caller must
@@ -50,12 +56,14 @@ struct SegmentVerifier {
             guard batch.baseOffset >= nextOffset, batch.lastOffset <= endOffset else {
                 throw corruption(at: position, "its offsets are out of order")
             }
+            indexBuilder?.add(batch, at: position)
             (position, nextOffset) = (batchEnd, batch.nextOffset)
         }
     }
 
     private func corruption(at position: Int, _ reason: String) -> ObjectStorageError {
-        ObjectStorageError(
+        onCorruption?(nextOffset)
+        return ObjectStorageError(
             .unreadableContent,
             "The batch at position \(position) of \(path) is corrupt: \(reason).")
     }

@@ -119,7 +119,7 @@ package final class MetadataPublisher {
         node.replicaHistory.record(records, image: replay.latest, node: node.configuration.nodeID)
         hasACLChanges = hasACLChanges || records.contains(where: \.changesAcls)
         if records.contains(where: {
-            $0.changesDynamicConfigs(of: node.configuration.nodeID) && !$0.configuresBalancer
+            $0.changesDynamicConfigs(of: node.configuration.nodeID) && !$0.storesClusterState
         }) {
             dynamicConfigs.hasChanges = true
         }
@@ -269,9 +269,12 @@ package final class MetadataPublisher {
 }
 
 extension MetadataRecord {
-    /// True for a `balancer.…` config. These change often and concern only the controller, so they must not make every
-    /// node reload its TLS keys.
-    fileprivate var configuresBalancer: Bool {
-        if case .config(let record) = self { record.name.hasPrefix("balancer.") } else { false }
+    /// True for a `balancer.…` config, and for the configs that store the state of tiered storage. These configs change
+    /// often and are read from the metadata image, so they must not make every node reload its TLS keys.
+    fileprivate var storesClusterState: Bool {
+        guard case .config(let record) = self else { return false }
+        return record.name.hasPrefix("balancer.")
+            || record.name == "remote.log.storage.owner.tokens"
+            || record.name == "remote.log.storage.deleted.topics"
     }
 }

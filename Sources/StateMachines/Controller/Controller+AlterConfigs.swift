@@ -43,7 +43,8 @@ extension Controller {
     ///
     /// The balancer's configs are kept if they are omitted, and `balancer.state` is ignored. A client that replaces
     /// other configs must not cancel a drain, or write back the state that it read earlier. The configs of a quorum
-    /// recovery are kept too, so that such a client does not confirm the recovery.
+    /// recovery are kept too, so that such a client does not confirm the recovery, and so is the state of tiered
+    /// storage.
     public mutating func replaceConfigs(
         _ resources: [(resource: ConfigResource, configs: [(name: String, value: String?)])],
         validateOnly: Bool, isForwarded: Bool = true
@@ -53,6 +54,7 @@ extension Controller {
             let configs = configs.filter { !isBroker || $0.name != BalancerState.key }
             let named = Set(configs.map(\.name))
                 .union([DeletionHold.configName, DeletionHold.recoveryOffsetConfigName])
+                .union(Self.tieredStorageStateConfigs)
             let present = image.config(of: resource).keys.filter {
                 !named.contains($0) && !(isBroker && BalancerRequests.isBalancerConfig($0))
             }

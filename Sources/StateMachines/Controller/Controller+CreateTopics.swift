@@ -61,13 +61,15 @@ extension Controller {
         // Each partition needs a record, so reject an excessive count before allocating the records.
         guard replicas.count <= recordsMax else { throw Self.tooManyPartitions }
         guard isWithinQuota(replicas.count) else { throw Self.quotaExceeded }
-        let id = freshTopicID(draft)
+        let id = try topic.attachment == nil ? freshTopicID(draft) : attachedID(of: topic, draft)
         draft.append(.topic(TopicRecord(name: topic.name, topicID: id.uuid)))
         for (name, value) in configs.sorted(by: { $0.key < $1.key }) {
             draft.append(.config(ConfigRecord(.topic, topic.name, name, value)))
         }
         for (number, replicas) in replicas.enumerated() {
-            try appendPartition(PartitionKey(id, Int32(number)), replicas, in: &draft)
+            try appendPartition(
+                PartitionKey(id, Int32(number)), replicas,
+                leaderEpoch: topic.attachment?.leaderEpoch ?? .zero, in: &draft)
         }
         return CreatedTopic(
             id: id, partitions: Int32(replicas.count),
@@ -249,7 +251,8 @@ extension Controller {
     /// Appends the record for a new partition. The ISR consists of the active replicas, and the first one is the
     /// leader.
     func appendPartition(
-        _ key: PartitionKey, _ replicas: [BrokerID], in draft: inout MetadataDraft
+        _ key: PartitionKey, _ replicas: [BrokerID], leaderEpoch: LeaderEpoch = .zero,
+        in draft: inout MetadataDraft
     ) throws(ControllerError) {
         // Passing `draft.isActive` as a method reference would copy the draft (a dozen references) per partition.
         let isr = replicas.filter { draft.isActive($0) }
@@ -259,9 +262,10 @@ extension Controller {
                 "All brokers specified in the manual partition assignment for partition "
                     + "\(key.partition) are fenced or in controlled shutdown.")
         }
-        let partition = PartitionImage(
+        var partition = PartitionImage(
             replicas: replicas, directories: replicas.map { draft.defaultDirectory(on: $0) },
             isr: isr, leader: leader)
+        partition.leaderEpoch = leaderEpoch
         draft.append(.partition(partition.record(for: key)))
     }
 }

@@ -57,6 +57,7 @@ extension Controller {
                         try retain(topic, at: date, remainingBytes: &remainingBytes, in: &draft)
                     })
         }
+        recordDeletedTieredTopics(among: results.filter { $0.error == nil }.map(\.id), in: &draft)
         return ControllerResult(draft.records, results)
     }
 

@@ -22,6 +22,9 @@ public struct RemoteLogEvent: Sendable {
     public enum Change: Sendable {
         case added(RemoteSegmentMetadata)
         case updated(id: UUID, state: RemoteSegmentState, customMetadata: SharedBytes?)
+        /// The start of a deleted segment's grace period (decision 0371). Apache Kafka reads this change as a repeated
+        /// start of the deletion.
+        case marked(id: UUID, time: Timestamp, customMetadata: SharedBytes?)
 
         /// A placeholder for an event that only records the log start offset. The placeholder refers to no existing
         /// segment, so Apache Kafka ignores the event.
@@ -32,6 +35,14 @@ public struct RemoteLogEvent: Sendable {
         public static let withdrawal = updated(
             id: withdrawalID, state: .deleteFinished, customMetadata: nil)
         static let withdrawalID = UUID(high: .max, low: .max)
+
+        /// Returns the changes that add a segment which was found in the bucket.
+        ///
+        /// - Parameter isDeleted: True if the segment has a deletion mark. The owner then completes the deletion.
+        public static func indexing(_ segment: RemoteSegmentMetadata, isDeleted: Bool) -> [Change] {
+            let state: RemoteSegmentState = isDeleted ? .deleteStarted : .copyFinished
+            return [.added(segment), .updated(id: segment.id, state: state, customMetadata: nil)]
+        }
     }
 
     private static let frameVersion: UInt32 = 1
@@ -96,10 +107,11 @@ public struct RemoteLogEvent: Sendable {
         }
         let logStart = try record.logStart().map { RecordedLogStart($0.offset, in: $0.leaderEpoch) }
         let source = record.remoteLogSegmentID.topicIDPartition
+        let (id, custom) = (record.remoteLogSegmentID.id, record.customMetadata?.detached())
+        let markTime = state == .deleteStarted ? try record.markTime() : nil
         self.init(
-            .updated(
-                id: record.remoteLogSegmentID.id, state: state,
-                customMetadata: record.customMetadata?.detached()),
+            markTime.map { .marked(id: id, time: $0, customMetadata: custom) }
+                ?? .updated(id: id, state: state, customMetadata: custom),
             topic: source.name, partition: PartitionKey(TopicID(source.id), source.partition),
             logStart: logStart)
     }
@@ -118,19 +130,32 @@ public struct RemoteLogEvent: Sendable {
             try record.encode(to: &writer, version: 0)
         case .updated(let id, let state, let customMetadata):
             writer.bytes([1, 0] as [UInt8])
-            var record = RemoteLogSegmentMetadataUpdateRecord()
-            record.remoteLogSegmentID = .init(
-                topicIDPartition: .init(
-                    name: topic, id: partition.topicID.uuid, partition: partition.partition), id: id
-            )
+            var record = self.record(updating: id, to: state, customMetadata: customMetadata)
             (record.brokerID, record.eventTimestampMs) = (broker.rawValue, time.rawValue)
-            (record.customMetadata, record.remoteLogSegmentState) = (customMetadata, state.rawValue)
-            if let logStart {
-                record.setLogStart(logStart.offset, leaderEpoch: logStart.leaderEpoch)
-            }
+            try record.encode(to: &writer, version: 0)
+        case .marked(let id, let markTime, let customMetadata):
+            writer.bytes([1, 0] as [UInt8])
+            var record = self.record(
+                updating: id, to: .deleteStarted, customMetadata: customMetadata)
+            (record.brokerID, record.eventTimestampMs) = (broker.rawValue, time.rawValue)
+            record.setMarkTime(markTime)
             try record.encode(to: &writer, version: 0)
         }
         return writer.finish()
+    }
+
+    private func record(
+        updating id: UUID, to state: RemoteSegmentState, customMetadata: SharedBytes?
+    )
+        -> RemoteLogSegmentMetadataUpdateRecord
+    {
+        var record = RemoteLogSegmentMetadataUpdateRecord()
+        record.remoteLogSegmentID = .init(
+            topicIDPartition: .init(
+                name: topic, id: partition.topicID.uuid, partition: partition.partition), id: id)
+        (record.customMetadata, record.remoteLogSegmentState) = (customMetadata, state.rawValue)
+        if let logStart { record.setLogStart(logStart.offset, leaderEpoch: logStart.leaderEpoch) }
+        return record
     }
 
     private func record(adding segment: RemoteSegmentMetadata) -> RemoteLogSegmentMetadataRecord {

@@ -19,6 +19,8 @@ public struct RemoteSegmentList: Sendable {
     private var withdrawnIDs: Set<UUID> = []
     /// The offsets that leaders have uploaded since the last withdrawal, or nil if no such upload has finished.
     private var resumedOffsets: Range<Offset>?
+    /// The time at which the grace period of each deleted segment has started.
+    private var markTimes: [UUID: Timestamp] = [:]
 
     public init(topic: Identifier) { self.topic = topic }
 
@@ -37,6 +39,18 @@ public struct RemoteSegmentList: Sendable {
     /// Returns the state of a segment, or nil if the segment is unknown or deleted.
     public func state(of id: UUID) -> RemoteSegmentState? {
         index(of: id).map { segments[$0].state }
+    }
+
+    /// Returns true if the segment is deleted, and the bucket has its deletion mark.
+    public func isMarked(_ segment: RemoteSegmentMetadata) -> Bool { markTimes[segment.id] != nil }
+
+    /// Returns true if the segment is deleted, but its objects must stay in the bucket (decision 0371).
+    public func isInGracePeriod(
+        _ segment: RemoteSegmentMetadata, of delay: Duration, at now: Timestamp
+    )
+        -> Bool
+    {
+        markTimes[segment.id].map { now - $0 < delay } ?? false
     }
 
     /// Returns true if a leader has announced that it may delete `segment` because tiered storage was disabled. A
@@ -117,10 +131,17 @@ public struct RemoteSegmentList: Sendable {
         return true
     }
 
+    fileprivate mutating func mark(_ id: UUID, at time: Timestamp) -> Bool {
+        guard update(id, to: .deleteStarted, customMetadata: nil) else { return false }
+        markTimes[id] = markTimes[id] ?? time
+        return true
+    }
+
     /// Removes a segment by shifting the shorter side of the list, so that removing the oldest segment takes constant
     /// time.
     private mutating func remove(at index: Int) {
         withdrawnIDs.remove(segments[index].id)
+        markTimes[segments[index].id] = nil
         guard index - segments.startIndex < segments.endIndex - index else {
             segments.remove(at: index)
             return
@@ -166,6 +187,7 @@ public struct RemoteLogMetadataCache: Sendable {
         case .added(let segment): lists[event.partition, default: empty].add(segment)
         case .updated(let id, let state, let customMetadata):
             lists[event.partition]?.update(id, to: state, customMetadata: customMetadata) ?? false
+        case .marked(let id, let time, _): lists[event.partition]?.mark(id, at: time) ?? false
         }
     }
 }

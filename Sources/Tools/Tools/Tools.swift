@@ -68,7 +68,10 @@ public enum Tools {
                 MirrorMakerCommand.self, InternalTopicsCommand.self,
             ]
         ),
-        ("Back up and restore", [BackupCommand.self, RestoreCommand.self]),
+        (
+            "Back up and restore",
+            [BackupCommand.self, RestoreCommand.self, TieredStorageCommand.self]
+        ),
         ("Manage schemas", [SchemasCommand.self, SchemaRegistryStartCommand.self]),
         ("Control access", [AclCommand.self, DelegationTokenCommand.self]),
         (

@@ -65,6 +65,29 @@ import Testing
             + "</ListBucketResult>"
     }
 
+    @Test func `an error contains the store's message without control characters`() {
+        server.willRespond(
+            403,
+            "<Error><Code>AccessDenied</Code><Message>Key &quot;a&quot;\nexpired</Message></Error>")
+        let error = #expect(throws: ObjectStorageError.self) { try store.delete("k") }
+        #expect(error?.description.hasSuffix("The store's message is: Key \"a\" expired") == true)
+    }
+
+    @Test func `uploads count as verified only while the store returns their checksums`() throws {
+        // This is the CRC-32C of an empty body.
+        let headers = [
+            HTTPHeaderField("ETag", "1"), HTTPHeaderField("x-amz-checksum-crc32c", "AAAAAA=="),
+        ]
+        server.responses.withLock {
+            $0.append(HTTPClientResponse(status: 200, headers: headers, body: .empty))
+        }
+        server.willRespond(200, "")
+        for isVerified in [true, false] {
+            try store.write("k", content: InMemoryContent([]), mode: .overwrite)
+            #expect(store.verifiesUploads == isVerified)
+        }
+    }
+
     @Test(arguments: [("bytes 0-2/9", "012"), ("bytes 2-3/9", "23"), ("", "234")])
     func `a response with other bytes than the requested range is a retriable error`(
         range: String, body: String

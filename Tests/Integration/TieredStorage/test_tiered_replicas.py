@@ -269,6 +269,7 @@ class LostLocalData(TieredTestCase):
         shutil.copytree(os.path.join(self.cluster.directory, "snapshot", "__cluster_metadata-0"), metadata)
         self.start()
         eventually(lambda: "remoteRecordsWithoutTieredStorage" in self.node.tail(1000), self.node.tail)
+        self.cluster.bucket_tool("tiered-storage", "take-over")
         self.cluster.create_tiered_topic("probe", 60)
         self.assert_doctor_reports("remote-enable", "orders-0")
         explanation = self.cluster.tool("explain", "topic", "orders", check=False).stdout
@@ -299,7 +300,7 @@ class LostLocalData(TieredTestCase):
         self.cluster.create_tiered_topic("orders")
         self.lose_metadata_topic()
         self.cluster.fill("orders", range(100, 140))
-        self.assert_doctor_reports("remote-upload", "below offset 78 with martlet delete-records")
+        self.assert_doctor_reports("remote-upload", "has no segments for offsets 0 to 77")
         self.cluster.delete_records("orders", 78)
         self.cluster.wait_until_tiered("orders")
         self.assert_reads("orders", range(78, 140))

@@ -131,23 +131,23 @@ class OnSeaweedFS(TieredTestCase):
 
     def test_a_sequential_reader_causes_large_requests_and_a_single_fetch_downloads_one_block(self):
         def downloads():
-            """Returns the byte ranges that the broker has requested from the segment."""
-            reads = [each for each in self.proxy.requests if each.command == "GET" and each.path.endswith(".log")]
+            """Returns the byte ranges that the broker has requested from the segment since its upload."""
+            requests = self.proxy.requests[upload_requests:]
+            reads = [each for each in requests if each.command == "GET" and each.path.endswith(".log")]
             bounds = (each.headers["Range"].removeprefix("bytes=").split("-") for each in reads)
             return sorted((int(first), int(last) + 1) for first, last in bounds)
 
         block, group = 2 << 20, 8 << 20
-        self.start(1, self.url("ahead")).start(TIMEOUT).create_tiered_topic("orders", 700, segment_bytes=25 << 20)
-        eventually(lambda: self.cluster.fetch("orders", 10)[0]["Records"], "records within the segment")
+        self.start(1, self.url("ahead")).start(TIMEOUT).create_tiered_topic("orders", 2700, segment_bytes=100 << 20)
+        upload_requests = len(self.proxy.requests)
+        eventually(lambda: self.cluster.fetch("orders", 0)[0]["Records"], "records of the segment")
         self.assertEqual(downloads(), [(0, block)])
 
-        # A fetch at the start of a segment is likely to be followed by further fetches.
-        self.assertTrue(self.cluster.fetch("orders", 0)[0]["Records"])
-        eventually(lambda: (group, 2 * group) in downloads(), "the read-ahead")
-
-        self.assert_reads("orders", range(700))
-        blocks = [(start, start + block) for start in range(0, group, block)]
-        self.assertEqual(downloads()[:6], [*blocks, (group, 2 * group), (2 * group, 3 * group)])
+        # The requests grow with the bytes that the consumer has read, and no byte is downloaded twice.
+        self.assert_reads("orders", range(2700))
+        starts, ends = zip(*downloads(), strict=True)
+        self.assertEqual(starts[1:], ends[:-1])
+        self.assertIn((11 * group, 12 * group), downloads())
 
     def test_a_backup_waits_for_remote_records_without_a_warning(self):
         def delay_reads(request):
@@ -165,13 +165,13 @@ class OnSeaweedFS(TieredTestCase):
 
         def corrupt_large_response(request):
             status, headers, body = self.store.forward(request)
-            if request.command == "GET" and len(body) == 8 << 20:
+            if request.command == "GET" and len(body) == 1 << 20 and not corrupted:
                 corrupted.append(request)
-                body = body[: 5 << 20] + b"corrupt" + body[(5 << 20) + 7 :]
+                body = body[: 1 << 19] + b"corrupt" + body[(1 << 19) + 7 :]
             return status, headers, body
 
-        self.proxy.respond = corrupt_large_response
         self.start(1, self.url("repeated")).start(TIMEOUT).create_tiered_topic("orders", 700, segment_bytes=25 << 20)
+        self.proxy.respond = corrupt_large_response
         self.assert_reads("orders", range(700))
         self.assertTrue(corrupted)
 

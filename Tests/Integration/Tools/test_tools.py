@@ -693,6 +693,7 @@ WRONG = {
     "backup": ["list", "--from", "ftp://host/path"],
     "restore": ["--from", "file:///backup"],
     "sweep": [],
+    "tiered-storage": ["attach", "--config", "server.properties"],
     "topics": ["--list", "--create"],
     "configs": ["--describe", "--alter", "--topic", "t"],
     "console": ["--allow-writes", "--read-only"],

@@ -4,6 +4,7 @@ import os
 
 from support.cluster import ROOT
 
+TIERED_BROKER = os.path.join(ROOT, "Tests", "Integration", "support", "tiered-broker.properties")
 # The tools that connect to a cluster, each with its minimal arguments.
 CLUSTER_TOOLS = {
     "topics": ["--list"],
@@ -47,5 +48,6 @@ CLUSTER_TOOLS = {
     "explain": ["topic", "t"],
     "status": [],
     "migrate": ["status"],
-    "sweep": ["--config", os.path.join(ROOT, "Tests", "Integration", "support", "tiered-broker.properties")],
+    "sweep": ["--config", TIERED_BROKER],
+    "tiered-storage": ["take-over", "--config", TIERED_BROKER],
 }

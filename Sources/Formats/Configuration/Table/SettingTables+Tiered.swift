@@ -23,6 +23,10 @@ extension SettingTables {
                 update: .clusterWide,
                 "Timeout for a ListOffsets lookup in tiered storage."),
             .long(
+                "remote.log.delete.delay.ms", 86_400_000, valid: .atLeast(0), update: .clusterWide,
+                "Martlet only. How long the objects of a deleted remote segment stay in the bucket. "
+                    + "If only `log.segment.delete.delay.ms` is set, that value applies."),
+            .long(
                 "remote.log.index.file.cache.total.size.bytes", 1_073_741_824, valid: .atLeast(1),
                 update: .clusterWide,
                 "Size of Kafka's cache of remote index files. It has no effect in Martlet."),
@@ -110,6 +114,10 @@ extension SettingTables {
                 "remote.log.reader.threads", 10, valid: .atLeast(1), update: .clusterWide,
                 "Number of threads that read from tiered storage."
             ),
+            .list(
+                "remote.log.storage.deleted.topics", "", update: .clusterWide,
+                "Martlet only. The IDs of the tiered topics that were deleted last. Set by the "
+                    + "controller."),
             .string(
                 "remote.log.storage.manager.class.name", nil, valid: .notBlank,
                 "RemoteStorageManager implementation class."),
@@ -119,6 +127,13 @@ extension SettingTables {
             .string(
                 "remote.log.storage.manager.impl.prefix", "rsm.config.", valid: .notBlank,
                 "Prefix of the settings passed to the RemoteStorageManager."),
+            .list(
+                "remote.log.storage.owner.tokens", "", update: .clusterWide,
+                "Martlet only. The tokens that prove that this cluster owns its prefix of the "
+                    + "bucket. Set by the brokers."),
+            .boolean(
+                "remote.log.storage.read.only", false, update: .clusterWide,
+                "Martlet only. Whether the brokers must not write or delete any object."),
             .boolean(
                 "remote.log.storage.system.enable", false,
                 "Whether tiered storage is enabled on the broker."),

@@ -23,6 +23,15 @@ extension BrokerSettings {
     public var isTieredStorageEnabled: Bool {
         flag("remote.log.storage.system.enable") || text("remote.log.storage.url") != nil
     }
+
+    /// The grace period between the deletion of a remote segment and the removal of its objects.
+    ///
+    /// An explicit `log.segment.delete.delay.ms` states how long the operator wants deleted segments to stay, so that
+    /// setting takes precedence over the default.
+    public var remoteDeleteDelay: Duration {
+        let (own, local) = ("remote.log.delete.delay.ms", "log.segment.delete.delay.ms")
+        return duration(explicitValue(own) == nil && explicitValue(local) != nil ? local : own)
+    }
 }
 
 extension TopicConfiguration {

@@ -41,6 +41,26 @@ public struct SegmentSummary: Hashable, Sendable {
         self.leaderEpochs = leaderEpochs
     }
 
+    /// Decodes the member `remoteLogSegmentMetadata` of a manifest. Returns nil if a required value is missing.
+    fileprivate init?(json: JSONValue?) {
+        guard let json, let end = json["endOffset"]?.number?.int64,
+            let newest = json["maxTimestampMs"]?.number?.int64,
+            let members = json["segmentLeaderEpochs"]?.members
+        else { return nil }
+        var epochs: [Epoch] = []
+        for member in members {
+            guard let epoch = Int32(member.name), let start = member.value.number?.int64 else {
+                return nil
+            }
+            epochs.append(Epoch(epoch: LeaderEpoch(epoch), startOffset: Offset(start)))
+        }
+        self.init(
+            endOffset: Offset(end), maxTimestamp: Timestamp(newest),
+            brokerID: Int32(clamping: json["brokerId"]?.number?.int64 ?? -1),
+            eventTime: Timestamp(json["eventTimestampMs"]?.number?.int64 ?? -1),
+            leaderEpochs: epochs.sorted { $0.epoch < $1.epoch })
+    }
+
     fileprivate func json(of name: RemoteSegmentName) -> JSONValue {
         let topicPartition: JSONValue = ["topic": name.topic, "partition": name.partition]
         let partition: JSONValue = [
@@ -77,8 +97,14 @@ struct ManifestDocument: Hashable, Sendable {
     /// The byte range of each index in the `.indexes` object. Only the transaction index can be absent.
     let indexes: [RemoteIndexKind: Range<Int>]
     let encryption: Encryption?
-    /// The last offset of the segment. The value is set only in a decoded manifest that contains an end offset.
-    var endOffset: Offset?
+    /// The first offset and the summary of the segment. The values are set only in a decoded manifest that has them.
+    var startOffset: Offset?
+    var summary: SegmentSummary?
+
+    /// The size in bytes of the `.log` object.
+    var logSize: Int64 { chunks.storedRange(of: 0..<chunks.count).upperBound }
+    /// The size in bytes of the `.indexes` object.
+    var indexesSize: Int64 { Int64(indexes.values.map(\.upperBound).max() ?? 0) }
 
     func encoded(name: RemoteSegmentName, summary: SegmentSummary) throws(CompressionError)
         -> SharedBytes
@@ -127,8 +153,9 @@ extension ManifestDocument {
             indexes[kind] = position..<position + size
         }
         self.indexes = indexes
-        let lastOffset: Int64? = json["remoteLogSegmentMetadata"]?["endOffset"]?.number?.int64
-        endOffset = lastOffset.map { Offset($0) }
+        let metadata = json["remoteLogSegmentMetadata"]
+        let firstOffset: Int64? = metadata?["startOffset"]?.number?.int64
+        (startOffset, summary) = (firstOffset.map { Offset($0) }, SegmentSummary(json: metadata))
     }
 
     private static func decodeEncryption(_ json: JSONValue) throws(MalformedData) -> Encryption? {

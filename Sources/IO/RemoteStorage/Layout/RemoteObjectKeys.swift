@@ -21,9 +21,7 @@ public struct RemoteSegmentName: Hashable, Sendable {
 
     /// The part of an object key between the prefix and the suffix. All objects of the segment share this part.
     var path: String {
-        let digits = String(startOffset.rawValue)
-        let padding = String(repeating: "0", count: RemoteObjectKeys.offsetDigits - digits.count)
-        return "\(topic)-\(topicID)/\(partition)/\(padding)\(digits)-\(segmentID)"
+        "\(topic)-\(topicID)/\(partition)/\(RemoteObjectKeys.padded(startOffset))-\(segmentID)"
     }
 }
 
@@ -37,17 +35,36 @@ public enum RemoteObjectKind: String, CaseIterable, Sendable {
 public struct RemoteObjectKeys: Sendable {
     static let offsetDigits = 20
     private static let idLength = 22
+    private static let deletionMarkSuffix = "deleted"
 
     /// The prefix of every key. No slash is inserted between the prefix and the topic name.
     public let prefix: String
 
     public init(prefix: String) { self.prefix = prefix }
 
-    /// The key of the owner object, which contains the ID of the cluster that may write objects with this prefix.
+    /// Returns an offset as it appears in a key. The offset must not be negative.
+    static func padded(_ offset: Offset) -> String {
+        let digits = String(offset.rawValue)
+        return String(repeating: "0", count: offsetDigits - digits.count) + digits
+    }
+
+    /// The key of the owner object, which names the cluster that may write objects with this prefix.
     public var ownerKey: String { prefix + "martlet-cluster-id" }
 
     public func key(_ kind: RemoteObjectKind, of name: RemoteSegmentName) -> String {
         "\(prefix)\(name.path).\(kind.rawValue)"
+    }
+
+    /// Returns the key of the empty object which shows that a segment is deleted and in its grace period.
+    public func deletionMarkKey(of name: RemoteSegmentName) -> String {
+        "\(prefix)\(name.path).\(Self.deletionMarkSuffix)"
+    }
+
+    /// Returns the segment whose deletion mark has this key, or nil if the key is not a deletion mark's.
+    public func parseDeletionMark(_ key: String) -> RemoteSegmentName? {
+        guard key.hasSuffix("." + Self.deletionMarkSuffix) else { return nil }
+        return parse(key.dropLast(Self.deletionMarkSuffix.count) + RemoteObjectKind.log.rawValue)?
+            .name
     }
 
     /// Returns the key prefix of a topic's objects. It ends with a slash.

@@ -41,13 +41,15 @@ enum CreateTopicsHandler {
         completion: @escaping (CreateTopicsResponse) -> Void
     ) {
         let topics = request.topics.map { topic in
-            NewTopic(
+            var created = NewTopic(
                 name: topic.name, partitions: topic.numPartitions,
                 replicationFactor: topic.replicationFactor,
                 assignments: topic.assignments.map {
                     (partition: $0.partitionIndex, replicas: $0.brokerIDs.map { BrokerID($0) })
                 },
                 configs: topic.configs.map { (name: $0.name, value: $0.value) })
+            created.attachment = topic.attachment
+            return created
         }
         driver.execute(
             commitTimeout: Duration(timeoutMs: request.timeoutMs),

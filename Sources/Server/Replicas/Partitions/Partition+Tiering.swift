@@ -49,7 +49,9 @@ extension Partition {
         case .records(let records):
             result.records = records.pieces.map { OutgoingChunk.bytes($0) }
             result.hasMore = records.end < result.readableEnd
-            result.isResponseFull = limit < target.maxBytes && result.hasMore
+            // One read returns a limited number of remote bytes, so waiting for `fetch.min.bytes` would not help.
+            result.isResponseFull =
+                result.hasMore && (limit < target.maxBytes || !records.pieces.isEmpty)
             guard isReadCommitted else { break }
             result.abortedTransactions = records.abortedTransactions.map {
                 .init(producerID: $0.producerID, firstOffset: $0.firstOffset)
@@ -113,6 +115,7 @@ extension Partition {
         guard settings.tiering != nil, replicaManager.remoteLogs != nil,
             remoteEndCheck != .finished(state.leaderEpoch),
             context.image.topicID(named: .remoteLogMetadataTopic) != nil
+                || log.logEndOffset == .zero
         else { return false }
         let isNewPartition = state.leaderEpoch == .zero && !replicaManager.placement.isFirstImage
         return !isNewPartition && (!isLogEndConfirmed || state.isRecovering)
@@ -204,7 +207,8 @@ extension Partition {
             !context.isDeletionHeld,
             let topic = context.image.topic(key.topicID),
             replicaManager.topicSettings.settings(of: topic.name).tiering == nil,
-            log.remoteStartOffset == nil || isRemoteDeletionConfirmed
+            log.remoteStartOffset == nil
+                || isRemoteDeletionConfirmed && replicaManager.remoteLogs?.ownsBucket != false
         else { return }
         do throws(LogError) {
             try advanceLogStartDurably(to: log.logStartOffset)

@@ -106,7 +106,10 @@ extension AuthorizationGate {
         .describeTopicPartitions: .passThrough,
         .createTopics: .checking(CreateTopicsRequest.self) { request, _, access in
             guard !access.isAllowed(.create) else { return .allowed }
-            let denied = request.topics.extractDenied { access.authorize(.create, .topic, $0.name) }
+            let denied = request.topics.extractDenied {
+                // Only a user who may create every topic can choose a topic's ID.
+                $0.attachment == nil && access.authorize(.create, .topic, $0.name)
+            }
             return .partiallyDenied { response in
                 response.topics += denied.map {
                     .init(

@@ -1,20 +1,30 @@
 internal import Bytes
+internal import Configuration
+internal import Metadata
+internal import Model
 internal import ObjectAccess
 internal import Ports
 internal import RemoteLogMetadata
 internal import RemoteStorage
 internal import Replicas
+internal import ServerCore
+internal import Synchronization
 
-/// The check that the object store belongs to this cluster. The first cluster that uploads a segment writes its cluster
-/// ID to the *owner object*.
+/// The check that this broker belongs to the cluster that owns the prefix (decision 0370). The first cluster that has
+/// segments writes the *owner object*.
 ///
-/// Two clusters that share a store never overwrite each other's segments, but each cluster would mistake the other
-/// cluster's objects for orphaned objects. The broker reads the owner object before every upload and deletion, because
-/// an empty store may have replaced the real store, for example after a file system was unmounted.
+/// The broker reads the owner object before every upload and deletion, because another cluster may have taken over the
+/// prefix, or an empty store may have replaced the real store after a file system was unmounted.
 final class BucketOwnership: Sendable {
-    typealias Completion = @Sendable (RemoteLogFailure?) -> Void
+    typealias Completion = (RemoteLogFailure?) -> Void
 
-    private static let objectBytesMax: Int64 = 256
+    /// The result of the latest check that has found an owner object.
+    private enum State {
+        case unknown
+        case owned(BucketOwner)
+        case denied(BucketOwner.Denial, RemoteLogFailure)
+    }
+
     /// The maximum number of uploaded segments whose existence the broker checks if the store has no owner object.
     private static let probesMax = 8
 
@@ -22,31 +32,67 @@ final class BucketOwnership: Sendable {
     private let metadata: RemoteMetadataStore
     private let store: any ObjectStorage
     private let key: String
-    private let clusterID: String
+    private let state = Mutex(State.unknown)
 
-    init(of storage: RemoteStorageManager, metadata: RemoteMetadataStore, clusterID: String) {
-        (self.storage, self.metadata, self.clusterID) = (storage, metadata, clusterID)
+    init(of storage: RemoteStorageManager, metadata: RemoteMetadataStore) {
+        (self.storage, self.metadata) = (storage, metadata)
         store = storage.store
         key = storage.keys.ownerKey
     }
 
-    /// Checks the owner object. `completion` runs on any thread, and receives nil if this cluster owns the store.
+    /// The owner object, if the latest check has shown that this broker belongs to the owner.
+    var confirmedOwner: BucketOwner? {
+        state.withLock { if case .owned(let owner) = $0 { owner } else { nil } }
+    }
+
+    /// The reason why the latest check has shown that this broker does not belong to the owner, or nil.
+    var denial: (reason: BucketOwner.Denial, failure: RemoteLogFailure)? {
+        state.withLock {
+            if case .denied(let reason, let failure) = $0 { (reason, failure) } else { nil }
+        }
+    }
+
+    /// Checks the owner object. `completion` runs on the loop of `context`, and receives nil if this broker may change
+    /// the bucket.
     ///
     /// - Parameter mayClaim: Whether to create a missing owner object. The owner object is not created if the store
     ///   lacks the segments that this cluster has uploaded.
-    func confirm(mayClaim: Bool = true, _ completion: @escaping Completion) {
-        store.read(key, range: 0..<Self.objectBytesMax) { [self] result in
+    func confirm(
+        mayClaim: Bool = true, in context: ShardContext, _ completion: @escaping Completion
+    ) {
+        guard !context.isBucketReadOnly else {
+            let message =
+                "The cluster has \(BucketOwner.readOnlyConfigName)=true, so it neither uploads nor deletes segments "
+                + "in \(store.url). To make this cluster the owner, run martlet tiered-storage take-over."
+            return completion(RemoteLogFailure(.foreignBucket, message))
+        }
+        let resume = context.callback { [self] (result: Result<SharedBytes, ObjectStorageError>) in
             switch result {
             case .success(let bytes):
-                compare(String((bytes.utf8 ?? "").filter { !$0.isWhitespace }), completion)
+                completion(compare(BucketOwner(parsing: bytes.utf8 ?? ""), in: context))
             // S3 reports a missing object as forbidden if the credentials may not list the bucket.
             case .failure(let error)
             where mayClaim && (error.kind == .noSuchKey || error.kind == .accessDenied):
                 let segments = uploadedSegments()
-                if segments.isEmpty { claim(completion) } else { probe(segments[...], completion) }
+                guard segments.isEmpty else { return probe(segments[...], in: context, completion) }
+                claim(in: context, completion)
             case .failure(let error): completion(RemoteLogFailure(RemoteStorageError.store(error)))
             }
         }
+        store.readWhole(key, sizeLimit: BucketOwner.sizeMax, completion: resume)
+    }
+
+    /// Replaces the owner object. The caller must have confirmed the ownership directly before.
+    func replace(
+        with owner: BucketOwner, in context: ShardContext, _ completion: @escaping Completion
+    ) {
+        let resume = context.callback { [self] (result: Result<Void, ObjectStorageError>) in
+            guard case .failure(let error) = result else {
+                return confirm(mayClaim: false, in: context, completion)
+            }
+            completion(RemoteLogFailure(RemoteStorageError.store(error)))
+        }
+        store.write(key, bytes: SharedBytes(utf8: owner.text), mode: .overwrite, completion: resume)
     }
 
     /// Returns the newest finished segment of each of up to `probesMax` partitions.
@@ -63,43 +109,89 @@ final class BucketOwnership: Sendable {
 
     /// Creates the owner object if the store contains any of `segments`. This case occurs after a migration, because
     /// Apache Kafka uploads segments but writes no owner object.
-    private func probe(_ segments: ArraySlice<RemoteSegment>, _ completion: @escaping Completion) {
+    private func probe(
+        _ segments: ArraySlice<RemoteSegment>, in context: ShardContext,
+        _ completion: @escaping Completion
+    ) {
         guard let segment = segments.first else {
             let message =
                 "\(store.url) has neither the object \(key) nor the segments that this cluster has "
                 + "uploaded, so nothing is uploaded there. Check the URL and the mount. To use this "
-                + "store anyway, create that object with the contents \(clusterID)."
+                + "store anyway, run martlet tiered-storage take-over."
             return completion(RemoteLogFailure(.store(.noSuchBucket), message))
         }
-        storage.readManifest(of: segment) { [self] result in
+        let resume = context.callback {
+            [self] (result: Result<SegmentManifest, RemoteStorageError>) in
             switch result {
-            case .success: claim(completion)
+            case .success: claim(in: context, completion)
             case .failure(.store(let error)) where error.kind == .noSuchKey:
-                probe(segments.dropFirst(), completion)
+                probe(segments.dropFirst(), in: context, completion)
             case .failure(let error): completion(RemoteLogFailure(error))
             }
         }
+        storage.readManifest(of: segment, completion: resume)
     }
 
-    private func claim(_ completion: @escaping Completion) {
-        store.write(key, bytes: SharedBytes(utf8: clusterID), mode: .createOnly) { [self] result in
-            switch result {
-            case .success: completion(nil)
-            case .failure(let error) where error.kind == .alreadyExists:
-                confirm(mayClaim: false, completion)
-            case .failure(let error): completion(RemoteLogFailure(RemoteStorageError.store(error)))
+    private func claim(in context: ShardContext, _ completion: @escaping Completion) {
+        var owner = BucketOwner(clusterID: context.node.clusterID)
+        owner.addresses = context.brokerAddresses
+        let resume = context.callback { [self] (result: Result<Void, ObjectStorageError>) in
+            if case .failure(let error) = result, error.kind != .alreadyExists {
+                return completion(RemoteLogFailure(RemoteStorageError.store(error)))
             }
+            confirm(mayClaim: false, in: context, completion)
         }
+        store.write(
+            key, bytes: SharedBytes(utf8: owner.text), mode: .createOnly, completion: resume)
     }
 
-    private func compare(_ owner: String, _ completion: Completion) {
-        guard owner == clusterID else {
-            let message =
-                "The cluster \(owner) writes to \(store.url), so this cluster neither uploads nor "
-                + "deletes segments there. Give each cluster its own prefix. If that cluster no "
-                + "longer exists, delete the object \(key)."
-            return completion(RemoteLogFailure(.foreignBucket, message))
+    private func compare(_ owner: BucketOwner, in context: ShardContext) -> RemoteLogFailure? {
+        guard
+            let denial = owner.denial(
+                clusterID: context.node.clusterID, address: context.address(of: context.nodeID),
+                tokens: context.ownerTokens)
+        else {
+            state.withLock { $0 = .owned(owner) }
+            return nil
         }
-        completion(nil)
+        let finding =
+            switch denial {
+            case .otherCluster: "The cluster \(owner.clusterID.prefix(64)) owns \(store.url)"
+            case .otherAddresses:
+                "The owner of \(store.url) has no broker at this broker's address. This broker is new, has "
+                    + "moved or belongs to a copy of that cluster"
+            case .outdatedMetadata:
+                "The owner of \(store.url) has newer cluster metadata. This cluster is a copy, or has returned "
+                    + "to old metadata"
+            }
+        var failure = RemoteLogFailure(
+            .foreignBucket,
+            "\(finding), so this broker neither uploads nor deletes segments. Give each cluster its own prefix. "
+                + "If this cluster must become the owner, check its topic configs, and then run martlet "
+                + "tiered-storage take-over.")
+        failure.time = context.loop.wallTime
+        state.withLock { $0 = .denied(denial, failure) }
+        return failure
+    }
+}
+
+extension ShardContext {
+    var isBucketReadOnly: Bool { brokerSettings.flag(BucketOwner.readOnlyConfigName) }
+
+    /// The owner tokens in the cluster metadata, with the newest token last.
+    var ownerTokens: [String] { clusterWideList(BucketOwner.tokensConfigName) }
+
+    /// The sorted inter-broker addresses of all registered brokers.
+    var brokerAddresses: [String] { image.allBrokers.compactMap { address(of: $0.id) }.sorted() }
+
+    fileprivate func address(of broker: BrokerID) -> String? {
+        image.broker(broker)?.endpoint(of: node.configuration.interBrokerListener)
+            .map { "\($0.host):\($0.port)" }
+    }
+
+    /// Returns a list from the cluster metadata. Unlike `brokerSettings`, this method ignores `server.properties`.
+    func clusterWideList(_ name: String) -> [String] {
+        (image.config(name, of: ConfigResource(.broker, "")) ?? "").split(separator: ",").map(
+            String.init)
     }
 }

@@ -28,8 +28,7 @@ package final class RemoteLogService: Sendable {
         resizeThreadPools = backend.resizeThreadPools
         readAheadGroupBlocks = backend.prefersLargeReads ? 4 : 1
         metadata = RemoteMetadataStore(backend.makeMetadataClient(node), log: node.log)
-        ownership = BucketOwnership(
-            of: backend.storage, metadata: metadata, clusterID: node.clusterID)
+        ownership = BucketOwnership(of: backend.storage, metadata: metadata)
         let settings = node.configuration.settings
         readCache = RemoteReadCache(
             bytesMax: min(
@@ -74,6 +73,16 @@ extension RemoteLogFailure {
         case .store(let cause): self.init(.store(cause.kind), error.description)
         case .corrupt: self.init(.corrupt, error.description)
         case .encryption: self.init(.encryption, error.description)
+        }
+    }
+
+    /// The level at which this failure is logged. A failure that only an operator can end is an error.
+    var logLevel: LogLevel {
+        switch cause {
+        case .store(let kind):
+            [.accessDenied, .missingCredentials, .noSuchBucket].contains(kind) ? .error : .warn
+        case .corrupt, .encryption, .foreignBucket: .error
+        case .metadata, .localLog: .warn
         }
     }
 

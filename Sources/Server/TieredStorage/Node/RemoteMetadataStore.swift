@@ -81,6 +81,21 @@ final class RemoteMetadataStore: RemoteLogMetadataListener {
         }
     }
 
+    /// Changes the owner tokens in the cluster metadata, and calls `then` on the loop of `context`.
+    func changeOwnerTokens(
+        _ operation: ListConfigOperation, _ tokens: [String], in context: ShardContext,
+        then: @escaping Completion
+    ) {
+        let name = BucketOwner.tokensConfigName
+        let resume = context.callback { (cause: String?) in
+            then(
+                cause.map {
+                    RemoteLogFailure(.metadata, "The config \(name) cannot be changed: \($0)")
+                })
+        }
+        client.changeClusterConfig(name, operation, tokens, completion: resume)
+    }
+
     private func completion(in context: ShardContext, _ then: @escaping Completion)
         -> RemoteLogMetadataClient.Completion
     {
@@ -105,7 +120,8 @@ final class RemoteMetadataStore: RemoteLogMetadataListener {
     func recordsLost(cause: String) {
         let message =
             "\(RemoteLogMetadataTopic.name) has lost records, so this broker no longer uploads or "
-            + "deletes segments. \(cause) Restore the topic, and then restart the broker."
+            + "deletes segments. \(cause) Restart the brokers one at a time, and then run martlet "
+            + "tiered-storage repair."
         lossCause.withLock { $0 = message }
         log.write(.error, "remoteLogMetadataLost", peer: "metadata", ["cause": message])
     }

@@ -18,12 +18,14 @@ final class ReadWaiter: Sendable {
 /// A download reserves its memory before it starts, so the cache is also the memory budget of all remote reads. The
 /// least recently used entries are evicted first. A new entry is protected until it has been read, or for
 /// `protectionTime`, so that concurrent readers do not evict each other's blocks before the blocks are used.
+///
+/// Records are *unread* until a reader has passed their end. Only a waiting reader evicts unread records, and only if
+/// no other entry can be evicted (decision 0373).
 final class RemoteReadCache: Sendable {
     enum Part: Hashable, Sendable {
         case manifest
         case index(RemoteIndexKind)
-        /// A byte range of the segment. The range is either one block, or a group of blocks that read-ahead has
-        /// downloaded.
+        /// A byte range of the segment. The range is one of the segment's `DownloadRanges`.
         case records(Range<Int>)
     }
 
@@ -65,6 +67,10 @@ final class RemoteReadCache: Sendable {
         /// this time, and the download is retried afterwards.
         var protectedUntil = Instant.distantFuture
         var lastUse = 0
+        /// The time at which a reader last needed these records, or nil unless the entry has unread records.
+        var unreadSince: Instant?
+
+        var hasFailed: Bool { if case .failure? = result { true } else { false } }
     }
 
     private struct State {
@@ -74,21 +80,56 @@ final class RemoteReadCache: Sendable {
         var bytes = 0
         var loadCount = 0
         var useCount = 0
+        /// The total size of the entries that have unread records.
+        var unreadBytes = 0
+        /// The time at which `releaseAbandonedRecords` next examines the entries.
+        var nextSweep = Instant.zero
 
-        mutating func remove(_ key: Key) { bytes -= entries.removeValue(forKey: key)?.size ?? 0 }
+        /// Stores or removes an entry. The caller must update `bytes`.
+        mutating func store(_ entry: Entry?, for key: Key) {
+            if let old = entries[key], old.unreadSince != nil { unreadBytes -= old.size }
+            if let entry, entry.unreadSince != nil { unreadBytes += entry.size }
+            entries[key] = entry
+        }
+
+        mutating func remove(_ key: Key) {
+            bytes -= entries[key]?.size ?? 0
+            store(nil, for: key)
+        }
+
+        mutating func markAsRead(_ key: Key) {
+            guard var entry = entries[key], entry.result != nil else { return }
+            entry.unreadSince = nil
+            store(entry, for: key)
+        }
+
+        /// Treats the records that no reader has needed for `abandonmentTime` as read.
+        mutating func releaseAbandonedRecords(now: Instant) {
+            guard nextSweep <= now else { return }
+            nextSweep = now + protectionTime
+            for (key, entry) in entries where now - (entry.unreadSince ?? now) > abandonmentTime {
+                markAsRead(key)
+            }
+        }
 
         /// Sets the time until which an entry cannot be evicted, if the entry has been downloaded successfully.
         mutating func protect(_ key: Key, until time: Instant) {
             if case .success? = entries[key]?.result { entries[key]?.protectedUntil = time }
         }
 
-        /// Evicts unprotected entries, least recently used first, until at most `target` bytes are in use or no
-        /// unprotected entry remains.
-        mutating func evict(downTo target: Int, except kept: [Key] = [], now: Instant) {
+        /// Evicts unprotected entries until at most `target` bytes are in use or no unprotected entry remains. The
+        /// entries without unread records go first, and each kind goes in the order of its last use.
+        mutating func evict(
+            downTo target: Int, except kept: [Key] = [], keepsUnread: Bool = false, now: Instant
+        ) {
             let candidates = entries.filter {
                 $0.value.protectedUntil <= now && !kept.contains($0.key)
+                    && !(keepsUnread && $0.value.unreadSince != nil)
             }
-            for (key, _) in candidates.sorted(by: { $0.value.lastUse < $1.value.lastUse })
+            func rank(_ entry: Entry) -> (Int, Int) {
+                (entry.unreadSince == nil ? 0 : 1, entry.lastUse)
+            }
+            for (key, _) in candidates.sorted(by: { rank($0.value) < rank($1.value) })
             where bytes > target {
                 remove(key)
             }
@@ -96,6 +137,9 @@ final class RemoteReadCache: Sendable {
     }
 
     private static let protectionTime = Duration.seconds(2)
+    /// The time after which unread records are assumed to have no reader. The value is the default of a consumer's
+    /// `max.poll.interval.ms`.
+    private static let abandonmentTime = Duration.minutes(5)
     private static let failureTime = Duration.milliseconds(500)
     /// The minimum number of bytes that each entry is charged. This minimum limits the number of entries.
     static let entryBytesMin = 8 << 10
@@ -104,7 +148,7 @@ final class RemoteReadCache: Sendable {
     private static let entriesMin = 8
 
     let bytesMax: Int
-    /// The preferred size in bytes of a block, which is the unit that is downloaded for a waiting reader.
+    /// The preferred size in bytes of a block, which is the largest download for a waiting reader.
     let blockBytes: Int
     /// The buffers of downloaded records. The pool can refer to all buffers of a cache of the default size, and keeps
     /// the buffers that one eviction frees in such a cache.
@@ -124,19 +168,36 @@ final class RemoteReadCache: Sendable {
     /// this value.
     func setReaderCount(_ count: Int) { state.withLock { $0.readerCount = count } }
 
-    /// The number of bytes that are downloaded ahead of a sequential reader.
-    var readAheadBytes: Int { min(bytesMax / 4, 64 << 20) }
+    /// The preferred size in bytes of the smallest download.
+    var downloadBytesMin: Int { min(blockBytes, max(blockBytes / 8, Self.entryBytesMin)) }
+
+    /// Returns the preferred size in bytes of the download for a waiting reader. The size halves with each quarter of
+    /// the cache that unread records occupy, so that the downloads of several hundred readers fit into the cache.
+    func downloadBytes(now: Instant) -> Int {
+        blockBytes >> (unreadBytes(now: now) / (bytesMax / 4))
+    }
+
+    /// Returns the number of bytes to download ahead of a reader that has read `sequentialBytes` without a seek.
+    ///
+    /// A reader that stops therefore wastes at most a quarter of the bytes that it has read. Concurrent readers
+    /// converge to equal shares of half the cache, because their unread records lower the result.
+    func readAheadBytes(after sequentialBytes: Int, now: Instant) -> Int {
+        min(sequentialBytes / 4, bytesMax / 2 - unreadBytes(now: now), bytesMax / 4, 64 << 20)
+    }
+
+    private func unreadBytes(now: Instant) -> Int {
+        state.withLock { state in
+            state.releaseAbandonedRecords(now: now)
+            return state.unreadBytes
+        }
+    }
 
     /// The maximum size in bytes of one buffer of downloaded records.
     var pieceBytes: Int { blockBytes / 4 }
 
     /// Returns true if the entry has been downloaded successfully, or if its download is in progress.
     func contains(_ key: Key) -> Bool {
-        state.withLock { state in
-            guard let entry = state.entries[key] else { return false }
-            if case .failure? = entry.result { return false }
-            return true
-        }
+        state.withLock { $0.entries[key]?.hasFailed == false }
     }
 
     /// Looks up an entry. If the entry is missing, this method tries to reserve `size` bytes for its download.
@@ -158,10 +219,11 @@ final class RemoteReadCache: Sendable {
                 return .full
             }
             entry.lastUse = state.useCount
+            if case .records = key.part, !entry.hasFailed { entry.unreadSince = now }
             if let waiter, entry.result == nil, !entry.waiters.contains(where: { $0 === waiter }) {
                 entry.waiters.append(waiter)
             }
-            state.entries[key] = entry
+            state.store(entry, for: key)
             return entry.result.map { .finished($0) } ?? (known == nil ? .reserved : .loading)
         }
     }
@@ -195,7 +257,10 @@ final class RemoteReadCache: Sendable {
         let limit = isReadAhead ? bytesMax / 4 * 3 : bytesMax
         let loadsMax = state.readerCount + (isReadAhead ? state.readerCount : queuedLoadsMax)
         guard state.loadCount < loadsMax else { return false }
-        if state.bytes + size > limit { state.evict(downTo: limit - limit / 8 - size, now: now) }
+        if state.bytes + size > limit {
+            state.evict(downTo: limit - limit / 8 - size, keepsUnread: true, now: now)
+        }
+        if state.bytes + size > limit, !isReadAhead { state.evict(downTo: limit - size, now: now) }
         guard state.bytes + size <= limit || !isReadAhead && state.entries.count < Self.entriesMin
         else { return false }
         state.bytes += size
@@ -214,8 +279,9 @@ final class RemoteReadCache: Sendable {
             if case .success(let value) = result {
                 entry.size = max(value.size, entry.size)
                 entry.protectedUntil = now + Self.protectionTime
+                entry.unreadSince = loading.unreadSince
             }
-            state.entries[key] = entry
+            state.store(entry, for: key)
             state.bytes += entry.size - loading.size
             state.loadCount -= 1
             if state.bytes > bytesMax { state.evict(downTo: bytesMax, now: now) }
@@ -227,7 +293,10 @@ final class RemoteReadCache: Sendable {
 
     /// Allows the eviction of an entry that its reader no longer needs.
     func release(_ key: Key) {
-        state.withLock { $0.protect(key, until: .zero) }
+        state.withLock { state in
+            state.protect(key, until: .zero)
+            state.markAsRead(key)
+        }
     }
 
     /// Replaces the cached entries of a corrupt segment with `failure`. Readers receive the failure for `failureTime`,
@@ -236,6 +305,7 @@ final class RemoteReadCache: Sendable {
         state.withLock { state in
             for key in keys {
                 guard case .success? = state.entries[key]?.result else { continue }
+                state.markAsRead(key)
                 state.entries[key]?.result = .failure(failure)
                 state.entries[key]?.protectedUntil = now + Self.failureTime
             }

@@ -26,8 +26,19 @@ public protocol RemoteLogMetadataClient: AnyObject, Sendable {
     /// may or may not be in the topic.
     func append(_ values: [SharedBytes], key: SharedBytes, completion: @escaping Completion)
 
+    /// Appends values to a cluster-wide config that is a list, or removes values from that list.
+    func changeClusterConfig(
+        _ name: String, _ operation: ListConfigOperation, _ values: [String],
+        completion: @escaping Completion)
+
     /// Closes the connections and releases the listener.
     func close()
+}
+
+/// A change of a config that is a list. The raw values are the values in IncrementalAlterConfigs.
+public enum ListConfigOperation: Int8, Sendable {
+    case append = 2
+    case subtract = 3
 }
 
 /// The receiver of the records that a `RemoteLogMetadataClient` reads.

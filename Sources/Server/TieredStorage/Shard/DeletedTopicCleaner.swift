@@ -9,9 +9,9 @@ internal import Telemetry
 
 /// Deletes the remote segments of topics that were deleted and can no longer be undeleted (decision 0259).
 ///
-/// Any broker that has seen the deletion of the topic can delete the segments, so the cleanup does not depend on the
-/// topic's former leaders. If a topic is missing from the cluster metadata but the broker has not seen its deletion,
-/// the broker keeps the segments, because the broker's metadata may be stale or incomplete.
+/// Any broker can delete the segments, so the cleanup does not depend on the topic's former leaders. The broker must
+/// have seen the deletion of the topic, or find the topic's ID in `remote.log.storage.deleted.topics`. Otherwise the
+/// broker keeps the segments of a topic that the cluster metadata lacks, because that metadata may be incomplete.
 final class DeletedTopicCleaner {
     /// The number of task intervals that a broker waits for each live broker with a lower ID. The broker with the
     /// lowest ID therefore deletes the segments, and the other brokers take over only if segments remain.
@@ -45,20 +45,26 @@ final class DeletedTopicCleaner {
 
     /// Starts to delete the segments that are due, unless a deletion is in progress.
     func run() {
-        guard !isRunning, service.metadata.loss == nil else { return }
+        guard !isRunning, service.metadata.loss == nil, !context.isBucketReadOnly else { return }
         let keys = service.metadata.partitions.filter { isGone($0.topicID) }
         let (now, remaining) = (context.loop.now, Set(keys.map(\.topicID)))
         deletionTimes = deletionTimes.filter {
             remaining.contains($0.key) || now - $0.value < Self.memoryTime
         }
+        if !remaining.isEmpty {
+            let recorded = Set(context.clusterWideList("remote.log.storage.deleted.topics"))
+            for id in remaining where deletionTimes[id] == nil && recorded.contains(id.description)
+            {
+                deletionTimes[id] = now
+            }
+        }
         let due = keys.filter { deletion(of: $0) != nil }
         guard !due.isEmpty else { return }
         isRunning = true
-        service.ownership.confirm(
-            context.callback { [self] (failure: RemoteLogFailure?) in
-                if let failure { log(failure) }
-                delete(failure == nil ? due[...] : [])
-            })
+        service.ownership.confirm(in: context) { [self] failure in
+            if let failure { log(failure) }
+            delete(failure == nil ? due[...] : [])
+        }
     }
 
     private func deletion(of key: PartitionKey) -> SegmentDeletion? {
@@ -76,9 +82,10 @@ final class DeletedTopicCleaner {
         } else {
             due = rank == 0 ? list.segments.filter { $0.state == .deleteStarted } : []
         }
-        guard !due.isEmpty else { return nil }
+        let ready = SegmentDeletion.omittingGracePeriods(due, in: list, context: context)
+        guard !ready.isEmpty else { return nil }
         return SegmentDeletion(
-            due, of: RemotePartitionName(topic: list.topic, key: key), service: service,
+            ready, of: RemotePartitionName(topic: list.topic, key: key), service: service,
             context: context)
     }
 
@@ -102,7 +109,7 @@ final class DeletedTopicCleaner {
 
     private func log(_ failure: RemoteLogFailure) {
         context.node.log.write(
-            .warn, "remoteLogOperationFailed", peer: "deleteTopic",
+            failure.logLevel, "remoteLogOperationFailed", peer: "deleteTopic",
             ["operation": "deleteTopic", "cause": failure.description])
     }
 }

@@ -15,7 +15,7 @@ package final class RemoteLogManager: RemoteLogAccess {
     /// The maximum number of followers that start from tiered storage at the same time.
     private static let followerStartsMax = 16
     /// The maximum number of bytes of remote records that one loop iteration reads.
-    private static let iterationBytesMax = 8 << 20
+    private static let iterationBytesMax = 2 << 20
 
     unowned let replicaManager: ReplicaManager
     let context: ShardContext
@@ -28,6 +28,8 @@ package final class RemoteLogManager: RemoteLogAccess {
     private var topicMetrics: [Identifier: TieredTopicMetrics] = [:]
     /// The cleaner of deleted topics. The value is nil on all shards except the first shard.
     private var cleaner: DeletedTopicCleaner?
+    /// The renewer of the owner token. The value is nil on all shards except the first shard.
+    private var renewer: OwnerTokenRenewer?
     private let deletedTopicSizes: DeletedTopicSizes
     private var iterationBytes = 0
     private var hasStarted = false
@@ -38,13 +40,16 @@ package final class RemoteLogManager: RemoteLogAccess {
         connections = ReplicaConnectionPool(context)
         deletedTopicSizes = DeletedTopicSizes(service: service, context: replicaManager.context)
         followerStarts.limit = Self.followerStartsMax
-        if context.index == 0 { cleaner = DeletedTopicCleaner(service: service, context: context) }
+        guard context.index == 0 else { return }
+        cleaner = DeletedTopicCleaner(service: service, context: context)
+        renewer = OwnerTokenRenewer(service: service, context: context)
     }
 
     // MARK: Periodic work
 
     package func metadataChanged(_ delta: MetadataDelta) {
         cleaner?.metadataChanged(delta)
+        renewer?.metadataChanged(delta)
         if context.index == 0 { service.applyThreadCounts(of: context.brokerSettings) }
         guard !hasStarted else { return }
         hasStarted = true
@@ -60,6 +65,7 @@ package final class RemoteLogManager: RemoteLogAccess {
             settings.int("remote.log.manager.expiration.thread.pool.size") / shardCount, 1)
         if context.image.topicID(named: RemoteLogMetadataTopic.name) != nil {
             service.metadata.start(in: context)
+            renewer?.run()
         }
         partitions = partitions.filter { $0.value.isCurrent }
         let relevant = replicaManager.partitions.values.filter {
@@ -133,6 +139,10 @@ package final class RemoteLogManager: RemoteLogAccess {
 
     // MARK: Requests of the replicas
 
+    package var ownsBucket: Bool {
+        service.ownership.confirmedOwner != nil && !context.isBucketReadOnly
+    }
+
     package func read(_ request: RemoteReadRequest, from partition: Partition) -> RemoteReadResult {
         tiered(partition).read(request)
     }
@@ -192,7 +202,9 @@ package final class RemoteLogManager: RemoteLogAccess {
     }
 
     package func status(of partition: Partition) -> RemoteLogStatus? {
-        guard partition.settings.tiering != nil,
+        // A cluster that does not own the bucket keeps the remote records of a topic without tiered storage.
+        let isHeld = partition.log.remoteStartOffset != nil && service.ownership.denial != nil
+        guard partition.settings.tiering != nil || isHeld,
             partition.role == .leader || partition.isWaitingToLead
         else { return nil }
         return tiered(partition).status()

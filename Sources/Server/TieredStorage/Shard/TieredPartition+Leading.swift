@@ -18,9 +18,9 @@ extension TieredPartition {
     }
 
     /// The limits for the remote segments. A topic that is not tiered may be compacted, so it has no limits. No
-    /// limits apply during the deletion hold either.
+    /// limits apply during the deletion hold either, or unless this cluster owns the bucket.
     private var retention: RemoteRetention {
-        guard partition.settings.tiering != nil, !context.isDeletionHeld else {
+        guard partition.settings.tiering != nil, !context.isDeletionHeld, manager.ownsBucket else {
             return RemoteRetention(age: nil, bytes: nil)
         }
         let configuration = partition.log.configuration
@@ -34,7 +34,7 @@ extension TieredPartition {
 
     /// Runs `operation` when `queue` has a free slot and the bucket is confirmed to belong to this cluster. The
     /// operation is skipped if the replica is no longer the leader by then. `completion` runs in every case.
-    private func enqueue(
+    func enqueue(
         in queue: OperationQueue, dequeued: @escaping () -> Void = {},
         completion: @escaping (RemoteLogFailure?) -> Void,
         _ operation: @escaping (@escaping (RemoteLogFailure?) -> Void) -> Void
@@ -45,10 +45,9 @@ extension TieredPartition {
                 done()
                 completion(failure)
             }
-            service.ownership.confirm(
-                context.callback { [self] (failure: RemoteLogFailure?) in
-                    if failure == nil, mayLead { operation(end) } else { end(failure) }
-                })
+            service.ownership.confirm(in: context) { [self] failure in
+                if failure == nil, mayLead { operation(end) } else { end(failure) }
+            }
         }
     }
 
@@ -152,7 +151,9 @@ extension TieredPartition {
     /// The segments that this leader must delete because tiered storage was disabled (KIP-950), or nil if tiered
     /// storage was not disabled.
     private var segmentsOfDisabledTopic: [RemoteSegmentMetadata]? {
-        guard partition.settings.tiering == nil, partition.isRemoteDeletionConfirmed else {
+        guard partition.settings.tiering == nil, partition.isRemoteDeletionConfirmed,
+            manager.ownsBucket
+        else {
             return nil
         }
         return remoteLog().list.segments.filter { $0.lastEpoch <= leaderEpoch }
@@ -174,8 +175,14 @@ extension TieredPartition {
         }
     }
 
+    /// Returns the segments whose deletion can take its next step now.
     func segmentsToDelete() -> [RemoteSegmentMetadata] {
-        guard !context.isDeletionHeld else { return [] }
+        guard !context.isDeletionHeld, !context.isBucketReadOnly else { return [] }
+        return SegmentDeletion.omittingGracePeriods(
+            unneededSegments(), in: remoteLog().list, context: context)
+    }
+
+    private func unneededSegments() -> [RemoteSegmentMetadata] {
         let (log, remote) = (partition.log, remoteLog())
         if let segments = segmentsOfDisabledTopic {
             let interval = context.brokerSettings.duration("remote.log.manager.task.interval.ms")
@@ -214,7 +221,9 @@ extension TieredPartition {
         enqueue(in: manager.deletions, completion: deletionEnded) { [self] end in
             let deletion = SegmentDeletion(
                 segmentsToDelete(), of: name, service: service, context: context)
-            metrics.count(MetricCatalog.remoteDeleteRequests, deletion.segments.count)
+            if deletion.removesObjects {
+                metrics.count(MetricCatalog.remoteDeleteRequests, deletion.segments.count)
+            }
             deletion.run(logStart: unrecordedLogStart, then: end)
         }
     }
@@ -281,7 +290,9 @@ extension TieredPartition {
         status.copyLagBytes = awaiting.reduce(0) { $0 + $1.size }
         status.copyLagSegments = awaiting.count
         status.copyStall = copying.progressTime.map { context.loop.now - $0 }
-        status.copyFailure = metadataLoss ?? loading.failure ?? copying.failure
+        let denial = context.isBucketReadOnly ? nil : service.ownership.denial?.failure
+        let uploadFailure = copying.failure ?? confirming.failure ?? denial
+        status.copyFailure = metadataLoss ?? loading.failure ?? uploadFailure
         status.readFailure = readFailure
         status.deleteFailure = deleting.failure ?? recordingLogStart.failure
         if partition.isWaitingToLead {

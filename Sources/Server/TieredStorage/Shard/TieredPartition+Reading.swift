@@ -90,7 +90,7 @@ extension TieredPartition {
                 ?? RemoteLogFailure(
                     .metadata,
                     "\(RemoteLogMetadataTopic.name) has no segment with offset \(offset.rawValue). If "
-                        + "this persists, the records are lost. Run martlet delete-records to skip them."
+                        + "this persists, run martlet tiered-storage repair."
                 ))
     }
 
@@ -134,10 +134,6 @@ extension TieredPartition {
             return nil
         }
         let start = cursor.position
-        let isFirstRead = start == 0 && !cursor.isSequential
-        // Start the read-ahead only when this method exits, so that the block that the reader waits for is requested
-        // first.
-        defer { if isFirstRead { readAheadOfFirstBlock(in: part.segment, for: request) } }
         let batches = try batches(
             of: &segment, at: &cursor,
             below: min(part.offsets.upperBound, request.offsets.upperBound),
@@ -149,8 +145,8 @@ extension TieredPartition {
         }
         records.pieces = segment.slices(at: start..<cursor.position)
         try segment.release(start..<cursor.position)
-        if cursor.isSequential { readAhead(in: part, from: cursor.position, remote) }
-        cursor.isSequential = true
+        readAhead(in: part, from: cursor, remote)
+        cursor.sequentialBytes += cursor.position - start
         cursors[offset] = nil
         remember(cursor, for: records.end)
         return records
@@ -165,7 +161,7 @@ extension TieredPartition {
             cursor = known
         } else {
             cursor = try segment.cursor(before: offset)
-            cursor.isSequential = cursors[offset]?.isSequential ?? false
+            cursor.sequentialBytes = cursors[offset]?.sequentialBytes ?? 0
         }
         // Save the cursor, so that an interrupted seek continues where it stopped.
         defer { remember(cursor, for: offset) }
@@ -209,24 +205,19 @@ extension TieredPartition {
         return batches
     }
 
-    /// Starts a short read-ahead while the first block of a segment is being downloaded. A reader that starts at the
-    /// beginning of a segment is likely to read on, unless the reader requests only a few bytes.
-    private func readAheadOfFirstBlock(
-        in segment: RemoteSegmentMetadata, for request: RemoteReadRequest
+    private func readAhead(
+        in first: RemoteLog.Part, from cursor: SegmentCursor, _ remote: RemoteLog
     ) {
-        let cache = service.readCache
-        guard request.maxBytes >= cache.blockBytes / 2 else { return }
-        // Start at position 1. A read-ahead from position 0 would download the whole first group of blocks, including
-        // the block that the reader has already requested.
-        _ = cached(segment).readAhead(from: 1, count: cache.readAheadBytes / 4 - 1)
-    }
-
-    private func readAhead(in first: RemoteLog.Part, from position: Int, _ remote: RemoteLog) {
-        var (part, position, remainingBytes) = (first, position, service.readCache.readAheadBytes)
+        let window = service.readCache.readAheadBytes(
+            after: cursor.sequentialBytes, now: context.loop.now)
+        guard window > 0 else { return }
+        var (part, position, remainingBytes) = (first, cursor.position, window)
         for _ in 0..<Self.readAheadSegmentsMax {
-            guard cached(part.segment).readAhead(from: position, count: remainingBytes) else {
-                return
-            }
+            // With two downloads in the window, the reader uses the first while the second is in flight.
+            guard
+                cached(part.segment).readAhead(
+                    from: position, count: remainingBytes, sizeLimit: window / 2)
+            else { return }
             remainingBytes -= Int(part.segment.size) - position
             let end = part.offsets.upperBound
             guard remainingBytes > 0, end < remote.localOffsets.lowerBound,

@@ -29,8 +29,8 @@ extension TieredPartition {
         let (first, end) = (offsets.lowerBound.rawValue, offsets.upperBound.rawValue)
         let message =
             "\(RemoteLogMetadataTopic.name) has no segments for offsets \(first) to \(end - 1), so this "
-            + "replica neither uploads nor deletes its segments. Restore that topic, or give up the records "
-            + "below offset \(end) with martlet delete-records."
+            + "replica neither uploads nor deletes its segments. Run martlet tiered-storage repair, which "
+            + "rebuilds the metadata from the bucket."
         return RemoteLogFailure(.metadata, message)
     }
 
@@ -48,6 +48,9 @@ extension TieredPartition {
             if loading.failure != nil, looksIntact { leadIfLogReachesBucketEnd() }
             return
         }
+        guard hasDiscoveredSegments || service.metadata.loss != nil else {
+            return discoverSegments()
+        }
         let remote = remoteLog()
         let start = remote.leaderStartOffset(in: leaderEpoch)
         if let segment = remote.leaderStart(in: leaderEpoch), segment.endOffset >= start {
@@ -57,6 +60,18 @@ extension TieredPartition {
         partition.restoreLogStart(start)
         guard partition.log.earliestOffset >= start else { return prepareToLeadLater() }
         partition.startLeading()
+    }
+
+    private func discoverSegments() {
+        recovering.isRunning = true
+        SegmentDiscovery(
+            of: name, logEnd: partition.log.logEndOffset, leaderEpoch: leaderEpoch,
+            service: service,
+            context: context
+        ) { [self] failure in
+            hasDiscoveredSegments = failure == nil
+            finish(\.recovering, "startLeader", failure) { [self] in prepareToLead() }
+        }.start()
     }
 
     /// Makes the replica the leader if the bucket has no record at or above the log end offset (decision 0281).

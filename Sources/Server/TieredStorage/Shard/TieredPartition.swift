@@ -46,9 +46,15 @@ final class TieredPartition {
     var recovering = Activity()
     var checkingBucket = Activity()
     var recordingLogStart = Activity()
-    private var reloading = Activity()
+    var reloading = Activity()
+    /// The check that the bucket has the objects of the local segments that are due for deletion.
+    var confirming = Activity()
+    /// The time at which that check sent its latest request.
+    var confirmationTime = Instant.zero
+    /// True once an elected replica has searched the bucket for segments that the metadata lacks.
+    var hasDiscoveredSegments = false
     /// The topic's tiered storage settings at the time when the replica last started to load the metadata.
-    private var loadedSettings: TieringConfiguration?
+    var loadedSettings: TieringConfiguration?
     private var hasTriedToSkip = false
     /// The time at which each unfinished copy first became due for deletion.
     var unfinishedCopyTimes: [UUID: Instant] = [:]
@@ -207,47 +213,14 @@ final class TieredPartition {
     /// Logs a failure, and returns a copy of the failure whose `time` is the current time.
     func report(_ failure: RemoteLogFailure, _ operation: String) -> RemoteLogFailure {
         context.node.log.write(
-            .warn, "remoteLogOperationFailed", peer: operation,
+            failure.logLevel, "remoteLogOperationFailed", peer: operation,
             failure.logFields(operation: operation, partition: partition.name))
         var stamped = failure
         stamped.time = context.loop.wallTime
         return stamped
     }
 
-    // MARK: Local log
-
-    func applyLocalRetention() {
-        guard isLoaded, metadataLoss == nil, let tiering = partition.settings.tiering,
-            !tiering.isCopyDisabled, !partition.areAppendsBlocked, !context.isDeletionHeld
-        else { return }
-        guard tiering == loadedSettings else { return reloadMetadata(for: tiering) }
-        do throws(LogError) {
-            // Mark the log as tiered before any segment is deleted. With that mark, the log also persists its
-            // start offset when total retention deletes local segments.
-            if partition.log.isOnDisk { try partition.log.markTiered() }
-            let removal = try partition.log.deleteUploadedSegments(
-                below: remoteLog().uploadedEnd, age: tiering.localRetention,
-                bytes: tiering.localRetentionBytes, highWatermark: partition.highWatermark,
-                now: context.loop.wallTime)
-            guard let removal else { return }
-            manager.replicaManager.maintenance.handleDeletedSegments(removal, of: partition)
-        } catch {
-            partition.storageFailed(error)
-        }
-    }
-
-    /// Reads the metadata topic to its end, and then applies the changed local retention. One metadata update can
-    /// disable and enable tiered storage, so the replica may not have read a withdrawal yet (decision 0298).
-    private func reloadMetadata(for tiering: TieringConfiguration) {
-        guard reloading.mayStart(at: context.loop.now) else { return }
-        reloading.isRunning = true
-        service.metadata.catchUp(partition.key, in: context) { [self] failure in
-            if failure == nil { loadedSettings = tiering }
-            finish(\.reloading, "load", failure) { [self] in
-                if isCurrent { applyLocalRetention() }
-            }
-        }
-    }
+    // MARK: Followers
 
     /// Tries to start a new, empty follower at the end of the uploaded segments (KIP-1023). The follower makes only one
     /// attempt in each leader epoch. Returns true while that attempt is in progress.

@@ -15,8 +15,8 @@ struct SegmentCursor {
     var nextOffset: Offset
     /// The highest last offset that the next batch may have, if the position comes from the offset index.
     var indexedOffset: Offset?
-    /// True if an earlier read ended here, so that the reader is likely to continue.
-    var isSequential = false
+    /// The number of bytes that the consecutive reads before this position have returned.
+    var sequentialBytes = 0
 
     /// Creates a cursor at the start of `metadata`.
     init(_ metadata: RemoteSegmentMetadata) {

@@ -18,8 +18,8 @@ enum ReadInterruption: Error {
 /// A view of a remote segment through the `RemoteReadCache`. Each method returns immediately. If data is not cached,
 /// the method starts its download and throws.
 ///
-/// A reader that misses the cache downloads one block. Read-ahead downloads a group of blocks with one request, and
-/// stores the group as one cache entry (decision 0295).
+/// A reader that misses the cache downloads at most one block. Read-ahead downloads up to a group of blocks with one
+/// request. Each download is one cache entry (decisions 0295 and 0373).
 struct CachedSegment {
     /// A cache entry, and the positions that this reader takes from that entry.
     private struct Source {
@@ -97,37 +97,22 @@ struct CachedSegment {
         return bytes
     }
 
-    /// Returns the size of the blocks in which the segment is downloaded. A block consists of whole chunks if the
-    /// chunks are compressed or encrypted.
-    private func blockSize(_ manifest: SegmentManifest) -> Int {
-        let preferred = service.readCache.blockBytes
-        guard manifest.isTransformed else { return preferred }
-        return max(preferred / manifest.chunkSize, 1) * manifest.chunkSize
+    private func downloadRanges(_ manifest: SegmentManifest) -> DownloadRanges {
+        let cache = service.readCache
+        return DownloadRanges(
+            segmentSize: size,
+            preferredSizes: cache.downloadBytesMin...service.readAheadGroupBlocks
+                * cache.blockBytes,
+            chunkSize: manifest.isTransformed ? manifest.chunkSize : 1)
     }
 
-    /// Returns the positions of the block that contains `position`, and the positions of that block's group.
-    private func ranges(at position: Int, _ manifest: SegmentManifest)
-        -> (block: Range<Int>, group: Range<Int>)
-    {
-        func alignedRange(ofSize step: Int) -> Range<Int> {
-            let start = position / step * step
-            return start..<min(start + step, size)
-        }
-        let blockSize = blockSize(manifest)
-        let preferred = service.readAheadGroupBlocks * service.readCache.blockBytes
-        let groupSize = max(preferred / blockSize, 1) * blockSize
-        return (alignedRange(ofSize: blockSize), alignedRange(ofSize: groupSize))
-    }
-
-    /// Returns the positions of the cache entry from which `position` is read: its group if the group has been read
-    /// ahead, and otherwise its block.
-    private func entryRange(at position: Int, _ manifest: SegmentManifest) -> Range<Int> {
-        let (block, group) = ranges(at: position, manifest)
-        return service.readCache.contains(key(.records(group))) ? group : block
+    /// Returns the positions of the cache entry that contains `position`, or nil if there is no such entry.
+    private func cachedRange(at position: Int, _ ranges: DownloadRanges) -> Range<Int>? {
+        ranges.ranges(containing: position).first { service.readCache.contains(key(.records($0))) }
     }
 
     /// Returns a byte range of the segment from the cache. If the range is missing, this method starts its download
-    /// and throws. `positions` must be exactly one block, or one group of blocks that read-ahead downloads together.
+    /// and throws. `positions` must be one of the segment's `DownloadRanges`.
     private func records(at positions: Range<Int>, _ manifest: SegmentManifest)
         throws(ReadInterruption) -> DownloadedRecords
     {
@@ -164,12 +149,13 @@ struct CachedSegment {
     /// Adds the entries that contain `positions` to `sources`.
     mutating func load(_ positions: Range<Int>) throws(ReadInterruption) {
         let manifest = try manifest()
-        guard positions.count <= max(service.readCache.bytesMax / 2, 2 * blockSize(manifest)) else {
+        let ranges = downloadRanges(manifest)
+        guard positions.count <= max(service.readCache.bytesMax / 2, 2 * ranges.smallestSize) else {
             throw corruption(
                 "a batch claims \(positions.count) bytes, which is too large for "
                     + "remote.log.reader.cache.bytes", at: positions.prefix(1))
         }
-        let missing = missingSources(of: positions, manifest)
+        let missing = missingSources(of: positions, ranges)
         let needed = missing.map { (key: key(.records($0.entry)), size: $0.entry.count) }
         guard needed.count < 2 || service.readCache.makeSpace(for: needed, now: loop.now) else {
             throw .throttled(until: loop.now + Self.fullCacheBackoff)
@@ -188,7 +174,7 @@ struct CachedSegment {
     }
 
     /// Returns the ranges that `sources` lacks to cover `positions`, each with the range of its cache entry.
-    private func missingSources(of positions: Range<Int>, _ manifest: SegmentManifest)
+    private func missingSources(of positions: Range<Int>, _ ranges: DownloadRanges)
         -> [(positions: Range<Int>, entry: Range<Int>)]
     {
         var missing: [(positions: Range<Int>, entry: Range<Int>)] = []
@@ -198,7 +184,11 @@ struct CachedSegment {
                 next = known.positions.upperBound
                 continue
             }
-            let (start, entry) = (next, entryRange(at: next, manifest))
+            let start = next
+            let entry =
+                cachedRange(at: start, ranges)
+                ?? ranges.download(
+                    at: start, sizeLimit: service.readCache.downloadBytes(now: loop.now))
             next = entry.upperBound
             for later in sources where later.positions.lowerBound > start {
                 next = min(next, later.positions.lowerBound)
@@ -236,10 +226,12 @@ struct CachedSegment {
         return found
     }
 
-    /// Starts the downloads that cover `count` bytes from `position` on. Returns false if the cache is full.
+    /// Starts the downloads that lie within `count` bytes from `position` on. Returns false if the cache is full.
     ///
     /// A failure is not reported here, because the reader encounters it when it reaches the data.
-    func readAhead(from position: Int, count: Int) -> Bool {
+    ///
+    /// - Parameter sizeLimit: The preferred maximum size of one download in bytes.
+    func readAhead(from position: Int, count: Int, sizeLimit: Int) -> Bool {
         var copy = self
         copy.waiter = nil
         let manifest: SegmentManifest
@@ -248,11 +240,12 @@ struct CachedSegment {
         } catch {
             return error.isDownloading
         }
+        let ranges = downloadRanges(manifest)
         var next = position
         while next < min(position + count, size) {
-            // The rest of a group that the reader has entered through single blocks is also downloaded in blocks.
-            let group = ranges(at: next, manifest).group
-            let entry = group.lowerBound == next ? group : entryRange(at: next, manifest)
+            let entry =
+                cachedRange(at: next, ranges) ?? ranges.download(at: next, sizeLimit: sizeLimit)
+            guard entry.upperBound <= position + count else { break }
             next = entry.upperBound
             do throws(ReadInterruption) {
                 _ = try copy.records(at: entry, manifest)
@@ -263,17 +256,14 @@ struct CachedSegment {
         return true
     }
 
-    /// Returns the positions of all blocks and groups that overlap `positions`.
+    /// Returns the positions of all possible cache entries that overlap `positions`.
     private func entryRanges(overlapping positions: Range<Int>) throws(ReadInterruption)
         -> [Range<Int>]
     {
-        let manifest = try manifest()
-        let step = blockSize(manifest)
-        return stride(from: positions.lowerBound / step * step, to: positions.upperBound, by: step)
-            .map { ranges(at: $0, manifest) }.flatMap { [$0.block, $0.group] }
+        downloadRanges(try manifest()).ranges(overlapping: positions)
     }
 
-    /// Allows the eviction of the blocks and groups that a reader has finished with after reading `positions`.
+    /// Allows the eviction of the entries that a reader has finished with after reading `positions`.
     func release(_ positions: Range<Int>) throws(ReadInterruption) {
         for entry in try entryRanges(overlapping: positions)
         where entry.upperBound <= positions.upperBound {

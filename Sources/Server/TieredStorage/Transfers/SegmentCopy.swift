@@ -10,10 +10,9 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// One attempt of a leader to upload a segment. It verifies the segment, records the start of the copy, uploads the
-/// objects and records the end of the copy. Each attempt has a new segment ID. Confined to the partition's loop.
+/// One attempt of a leader to upload a segment. It waits for the copy quota, records the start of the copy, uploads
+/// the objects and records the end of the copy. Each attempt has a new segment ID. Confined to the partition's loop.
 final class SegmentCopy {
-    private typealias StepResult = Result<SegmentVerification, SegmentVerification.Failure>
     private typealias UploadResult = Result<UploadedSegment, RemoteStorageError>
 
     private static let quotaSetting = "remote.log.manager.copy.max.bytes.per.second"
@@ -47,77 +46,48 @@ final class SegmentCopy {
     }
 
     func start() {
-        verify(
-            SegmentVerification(
-                path: source.path, offsets: metadata.offsets, size: Int(metadata.size),
-                indexInterval: partition.log.configuration.indexIntervalBytes))
-    }
-
-    /// Verifies the segment in steps on the directory's background thread. The copy quota limits the rate of the steps.
-    private func verify(_ progress: SegmentVerification) {
-        guard isWanted() else { return completion(nil) }
-        guard !progress.isComplete else { return recordStart(progress) }
-        let start = progress.position
-        let resume: @Sendable (StepResult) -> Void = context.callback { [self] result in
-            switch result {
-            case .failure(let failure): verificationFailed(failure)
-            case .success(let next):
-                let time = context.throttle(
-                    next.position - start, by: service.copyQuota, rate: Self.quotaSetting)
-                wait(until: time, atRate: context.brokerSettings.int(Self.quotaSetting), next)
-            }
-        }
-        partition.directory.background.perform { [fileSystem = context.node.world.fileSystem] in
-            var next = progress
-            do throws(SegmentVerification.Failure) {
-                try next.step(on: fileSystem)
-                resume(.success(next))
-            } catch {
-                resume(.failure(error))
-            }
-        }
+        let time = context.throttle(
+            Int(metadata.size), by: service.copyQuota, rate: Self.quotaSetting)
+        wait(until: time, atRate: context.brokerSettings.int(Self.quotaSetting))
     }
 
     /// Waits for the copy quota. A change of the quota or of the leader ends the wait early.
-    private func wait(until time: Instant, atRate rate: Int, _ progress: SegmentVerification) {
+    private func wait(until time: Instant, atRate rate: Int) {
         progressed()
-        guard time > context.loop.now, isWanted(),
-            context.brokerSettings.int(Self.quotaSetting) == rate
-        else { return verify(progress) }
-        context.loop.scheduleTimer(at: min(time, context.loop.now + Self.quotaCheckInterval)) {
-            self.wait(until: time, atRate: rate, progress)
-        }
-    }
-
-    private func verificationFailed(_ failure: SegmentVerification.Failure) {
         guard isWanted() else { return completion(nil) }
-        switch failure {
-        case .file(let error): completion(RemoteLogFailure(.localLog, "\(error)"))
-        case .corrupt(let offset, let reason):
-            partition.replicaManager.corruptionListener?.reportCorruption(
-                in: partition.key, offset..<offset.next)
-            completion(
-                RemoteLogFailure(
-                    .localLog,
-                    "\(source.path) is corrupt at offset \(offset.rawValue): \(reason). The segment is "
-                        + "uploaded after the log scrubber has repaired it."))
+        guard time > context.loop.now, context.brokerSettings.int(Self.quotaSetting) == rate else {
+            return openFile()
+        }
+        context.loop.scheduleTimer(at: min(time, context.loop.now + Self.quotaCheckInterval)) {
+            self.wait(until: time, atRate: rate)
         }
     }
 
-    private func recordStart(_ verified: SegmentVerification) {
-        service.metadata.append([.added(metadata)], of: name, in: context) { [self] failure in
-            guard failure == nil, isWanted(), let file = verified.file else {
-                return completion(failure)
+    /// Opens the segment file on the directory's background thread.
+    private func openFile() {
+        let resume = context.callback { [self] (result: Result<any File, FileError>) in
+            guard isWanted() else { return completion(nil) }
+            switch result {
+            case .failure(let error): completion(RemoteLogFailure(.localLog, "\(error)"))
+            case .success(let file): recordStart(of: file)
             }
-            let resume = context.callback(uploaded)
-            service.storage.upload(upload(of: file, verified), completion: resume)
+        }
+        let (fileSystem, path) = (context.node.world.fileSystem, source.path)
+        partition.directory.background.perform {
+            resume(Result { () throws(FileError) in try fileSystem.open(path, .read) })
         }
     }
 
-    private func upload(of file: any File, _ verified: SegmentVerification) -> SegmentUpload {
+    private func recordStart(of file: any File) {
+        service.metadata.append([.added(metadata)], of: name, in: context) { [self] failure in
+            guard failure == nil, isWanted() else { return completion(failure) }
+            let resume = context.callback(uploaded)
+            service.storage.upload(upload(of: file), completion: resume)
+        }
+    }
+
+    private func upload(of file: any File) -> SegmentUpload {
         var indexes: [RemoteIndexKind: SegmentUpload.Source] = [
-            .offset: .bytes(SharedBytes(verified.offsetIndex)),
-            .timestamp: .bytes(SharedBytes(verified.timeIndex)),
             .producerSnapshot: .bytes(source.producerSnapshot),
             .leaderEpoch: .bytes(source.leaderEpochs),
         ]
@@ -128,9 +98,17 @@ final class SegmentCopy {
             leaderEpochs: metadata.leaderEpochs.map {
                 SegmentUpload.Epoch(epoch: $0.epoch, startOffset: $0.startOffset)
             })
-        return SegmentUpload(
+        var upload = SegmentUpload(
             name: name.name(of: metadata), summary: summary,
             log: .file(file, size: Int(metadata.size)), indexes: indexes)
+        upload.indexInterval = partition.log.configuration.indexIntervalBytes
+        // The segment is uploaded after the log scrubber has repaired it.
+        upload.onCorruption = context.callback { [self] (offset: Offset) in
+            guard isWanted() else { return }
+            partition.replicaManager.corruptionListener?.reportCorruption(
+                in: partition.key, offset..<offset.next)
+        }
+        return upload
     }
 
     private func uploaded(_ result: UploadResult) {
@@ -145,11 +123,10 @@ final class SegmentCopy {
                 return abandon(RemoteLogFailure(.metadata, message))
             }
             // Check the owner again, because the store may have been replaced during the upload.
-            let resume: BucketOwnership.Completion = context.callback { [self] failure in
+            service.ownership.confirm(mayClaim: false, in: context) { [self] failure in
                 guard failure == nil, isWanted() else { return abandon(failure) }
                 recordEnd(customMetadata: uploaded.customMetadata)
             }
-            service.ownership.confirm(mayClaim: false, resume)
         }
     }
 

@@ -1,61 +1,88 @@
+internal import Configuration
 internal import Model
+internal import Ports
 internal import RemoteLogMetadata
 internal import RemoteStorage
 internal import Replicas
 internal import ServerCore
 
-/// The deletion of some remote segments of one partition. It records the start of the deletion, deletes the objects,
-/// and records the end. Any broker can repeat a deletion whose start is recorded.
+/// One step in the deletion of some remote segments of one partition (decision 0371). Any broker can repeat a step.
+///
+/// The first step records the start of the deletion, writes the deletion marks, and records the start of the grace
+/// period. The second step follows the grace period. It removes the objects, and records the end of the deletion.
 struct SegmentDeletion {
     /// The number of segments that share one append to the metadata topic.
     private static let segmentsMax = 32
 
     let segments: [RemoteSegmentMetadata]
+    /// True for the second step.
+    let removesObjects: Bool
     private let name: RemotePartitionName
     private let service: RemoteLogService
     private let context: ShardContext
 
-    /// Creates a deletion of the first `segmentsMax` segments of `due`.
+    /// Returns `due` without the segments whose objects must still stay in the bucket.
+    static func omittingGracePeriods(
+        _ due: [RemoteSegmentMetadata], in list: RemoteSegmentList, context: ShardContext
+    ) -> [RemoteSegmentMetadata] {
+        guard !due.isEmpty else { return [] }
+        let (delay, now) = (context.brokerSettings.remoteDeleteDelay, context.loop.wallTime)
+        return due.filter { !list.isInGracePeriod($0, of: delay, at: now) }
+    }
+
+    /// Creates the next step for at most `segmentsMax` segments of `due`. No segment may be in its grace period.
     init(
-        _ due: some Sequence<RemoteSegmentMetadata>, of name: RemotePartitionName,
-        service: RemoteLogService, context: ShardContext
+        _ due: [RemoteSegmentMetadata], of name: RemotePartitionName, service: RemoteLogService,
+        context: ShardContext
     ) {
-        segments = Array(due.prefix(Self.segmentsMax))
+        let list = service.metadata[name.key]
+        let unmarked = due.filter { list?.isMarked($0) != true }
+        // The oldest segment selects the step.
+        removesObjects = due.first?.id != unmarked.first?.id
+        let selected = removesObjects ? due.filter { list?.isMarked($0) == true } : unmarked
+        segments = Array(selected.prefix(Self.segmentsMax))
         (self.name, self.service, self.context) = (name, service, context)
     }
 
-    /// Performs the deletion. The caller must have confirmed that this cluster owns the bucket.
+    /// Performs the step. The caller must have confirmed that this cluster owns the bucket.
     ///
     /// - Parameter logStart: The log start offset to record with the start of the deletion.
     func run(logStart: RecordedLogStart? = nil, then: @escaping (RemoteLogFailure?) -> Void) {
-        let unstarted = segments.filter { $0.state != .deleteStarted }
-        record(.deleteStarted, for: unstarted, logStart: logStart) { failure in
-            if let failure { then(failure) } else { deleteObjects(from: 0, then: then) }
+        let starts = segments.filter { $0.state != .deleteStarted }.map {
+            RemoteLogEvent.Change.updated(
+                id: $0.id, state: .deleteStarted, customMetadata: $0.customMetadata)
+        }
+        service.metadata.append(starts, of: name, logStart: logStart, in: context) { failure in
+            if let failure { then(failure) } else { changeObjects(from: 0, then: then) }
         }
     }
 
-    private func deleteObjects(from index: Int, then: @escaping (RemoteLogFailure?) -> Void) {
-        guard index < segments.count else {
-            return record(.deleteFinished, for: segments, then: then)
-        }
+    private func changeObjects(from index: Int, then: @escaping (RemoteLogFailure?) -> Void) {
+        guard index < segments.count else { return recordStep(of: segments[...], then: then) }
         let resume = context.callback { (result: Result<Void, RemoteStorageError>) in
             guard case .failure(let error) = result else {
-                return deleteObjects(from: index + 1, then: then)
+                return changeObjects(from: index + 1, then: then)
             }
-            record(.deleteFinished, for: Array(segments[..<index])) { _ in
-                then(RemoteLogFailure(error))
-            }
+            recordStep(of: segments[..<index]) { _ in then(RemoteLogFailure(error)) }
         }
-        service.storage.delete(name.objects(of: segments[index]), completion: resume)
+        if removesObjects {
+            service.storage.delete(name.objects(of: segments[index]), completion: resume)
+        } else {
+            service.storage.markAsDeleted(name.name(of: segments[index]), completion: resume)
+        }
     }
 
-    private func record(
-        _ state: RemoteSegmentState, for segments: [RemoteSegmentMetadata],
-        logStart: RecordedLogStart? = nil,
-        then: @escaping (RemoteLogFailure?) -> Void
+    private func recordStep(
+        of segments: ArraySlice<RemoteSegmentMetadata>, then: @escaping (RemoteLogFailure?) -> Void
     ) {
-        service.metadata.append(
-            segments.map { .updated(id: $0.id, state: state, customMetadata: $0.customMetadata) },
-            of: name, logStart: logStart, in: context, then: then)
+        let changes = segments.map { segment -> RemoteLogEvent.Change in
+            removesObjects
+                ? .updated(
+                    id: segment.id, state: .deleteFinished, customMetadata: segment.customMetadata)
+                : .marked(
+                    id: segment.id, time: context.loop.wallTime,
+                    customMetadata: segment.customMetadata)
+        }
+        service.metadata.append(changes, of: name, in: context, then: then)
     }
 }

@@ -55,7 +55,7 @@ struct RemoteLogVerification {
                 segments = catalog.readableSegments(of: target.key).filter {
                     $0.endOffset >= offset
                 }
-                ends = try await epochEnds(of: segments, in: target.partition)
+                ends = try await Self.epochEnds(of: segments, in: target.partition, using: admin)
             } catch {
                 // A partition without a leader must not hide the damage in the remaining partitions.
                 failed.insert(target.partition)
@@ -125,7 +125,9 @@ struct RemoteLogVerification {
     }
 
     /// Requests the end offset of each of the segments' epochs from the partition's leader.
-    private func epochEnds(of segments: [RemoteSegmentMetadata], in partition: TopicPartition)
+    static func epochEnds(
+        of segments: [RemoteSegmentMetadata], in partition: TopicPartition, using admin: Admin
+    )
         async throws(ClientError) -> [LeaderEpoch: Offset]
     {
         var ends: [LeaderEpoch: Offset] = [:]

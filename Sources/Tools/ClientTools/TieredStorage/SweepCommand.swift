@@ -1,8 +1,6 @@
-internal import Bytes
 internal import ClientRuntime
 internal import Diagnostics
 internal import Model
-internal import ObjectAccess
 internal import Platform
 internal import Ports
 internal import RemoteStorage
@@ -25,15 +23,15 @@ package enum SweepCommand: Tool {
         Flag.bootstrapServer, Flag.commandConfig, Flag.timeout,
     ]
 
-    private static let objectsMax = 10_000_000
-    private static let clusterIDSizeMax = 1_024
-
     package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let bucket = try Bucket(configFile: try arguments.required("config"), on: host)
         let admin = try await host.admin(arguments)
-        let objects = try await listObjects(in: bucket, ownedBy: admin)
+        try await PrefixOwnership(bucket: bucket, admin: admin, host: host).require()
+        let objects = try await bucket.listObjects().filter {
+            $0.key != bucket.manager.keys.ownerKey
+        }
         let catalog = try await RemoteLogCatalog.load(
             try host.clientConfiguration(arguments), on: host)
         let plan = SweepPlan(
@@ -61,39 +59,6 @@ package enum SweepCommand: Tool {
         if !selected.isEmpty { host.output.line("Deleted \(amount(selected)).") }
         await admin.close()
         return ExitCode.success
-    }
-
-    /// Lists the objects with the configured key prefix, except the owner object, which contains the ID of the cluster
-    /// that owns the prefix.
-    ///
-    /// - Throws: An error if the owner object contains the ID of another cluster.
-    private static func listObjects(in bucket: Bucket, ownedBy admin: Admin)
-        async throws(ToolFailure) -> [ObjectSummary]
-    {
-        let clusterID = try await requireSuccess(await admin.describeCluster()).clusterID
-        let (prefix, ownerKey) = (bucket.manager.keys.prefix, bucket.manager.keys.ownerKey)
-        var objects: [ObjectSummary]
-        var owner = clusterID
-        do throws(RemoteStorageError) {
-            objects = try await bucket.request {
-                $0.listAll(prefix: prefix, countLimit: objectsMax, completion: $1)
-            }
-            if let index = objects.firstIndex(where: { $0.key == ownerKey }) {
-                objects.remove(at: index)
-                let content = try await bucket.request {
-                    $0.readWhole(ownerKey, sizeLimit: clusterIDSizeMax, completion: $1)
-                }
-                owner = (content.utf8 ?? "").filter { !$0.isWhitespace }
-            }
-        } catch {
-            throw .failed("The bucket cannot be read: \(error.description)")
-        }
-        guard owner == clusterID else {
-            throw .failed(
-                "\(bucket.manager.store.url) belongs to cluster \(owner), and the brokers "
-                    + "belong to cluster \(clusterID). Correct --config or --bootstrap-server.")
-        }
-        return objects
     }
 
     /// Returns the topics that no longer exist and cannot be undeleted.

@@ -39,7 +39,8 @@ struct SweepPlan {
             catalog.cache.partitions.flatMap { catalog.cache[$0]?.segments.map(\.id) ?? [] })
         var topics: [TopicID: TopicObjects] = [:]
         for object in objects {
-            guard let name = keys.parse(object.key)?.name else {
+            guard let name = keys.parse(object.key)?.name ?? keys.parseDeletionMark(object.key)
+            else {
                 unknownCount += 1
                 continue
             }

@@ -84,8 +84,7 @@ struct NodeInspector: Sendable {
         }
         // The object does not exist before the cluster's first upload.
         guard case .failure(let error) = result, error.kind != .noSuchKey else { return [] }
-        // Other failures may be temporary, or may affect only this command's credentials.
-        let severity: HealthFinding.Severity = error.kind == .noSuchBucket ? .error : .warning
+        let severity: HealthFinding.Severity = error.isRetriable ? .warning : .error
         return [
             HealthFinding(
                 severity, "remote-store", "The object store \(store.url) cannot be read.",

@@ -1,0 +1,26 @@
+public import Bytes
+public import Model
+internal import Wire
+
+/// The private tagged field with the time at which a segment's deletion mark was written (decision 0371).
+extension RemoteLogSegmentMetadataUpdateRecord {
+    private static let markTimeTag: UInt32 = 0x4d4c + 25
+
+    /// Returns the time, or nil if the record lacks the field. Throws if the field is invalid.
+    public func markTime() throws(DecodeError) -> Timestamp? {
+        guard let field = unknownTaggedFields.first(where: { $0.tag == Self.markTimeTag }) else {
+            return nil
+        }
+        var reader = ByteReader(field.data)
+        let time = try reader.int64()
+        guard time >= 0 else { throw .invalidValue("time of a deletion mark") }
+        return Timestamp(time)
+    }
+
+    /// Adds the field after the record's other unknown tagged fields, which must have lower tags.
+    public mutating func setMarkTime(_ time: Timestamp) {
+        var field = ByteWriter()
+        field.int64(time.rawValue)
+        unknownTaggedFields += [RawTaggedField(tag: Self.markTimeTag, data: field.finish())]
+    }
+}

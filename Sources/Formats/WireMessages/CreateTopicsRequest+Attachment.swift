@@ -1,0 +1,31 @@
+internal import Bytes
+public import Model
+internal import Wire
+
+extension CreateTopicsRequest.CreatableTopic {
+    private static let attachmentTag: UInt32 = 0x4d4c + 26
+
+    /// The private tagged field with the ID and the first leader epoch of a topic that continues its segments in a
+    /// bucket (decision 0372). The value is nil if the field is missing or too short. Apache Kafka ignores the field.
+    public var attachment: (id: TopicID, leaderEpoch: LeaderEpoch)? {
+        get {
+            guard
+                let data = unknownTaggedFields.first(where: { $0.tag == Self.attachmentTag })?.data,
+                data.count >= 20
+            else { return nil }
+            let id = UUID(
+                high: data.integer(at: 0, as: UInt64.self),
+                low: data.integer(at: 8, as: UInt64.self))
+            return (TopicID(id), LeaderEpoch(data.integer(at: 16, as: Int32.self)))
+        }
+        set {
+            unknownTaggedFields = []
+            guard let newValue else { return }
+            var writer = ByteWriter(capacity: 20)
+            writer.uint64(newValue.id.uuid.high)
+            writer.uint64(newValue.id.uuid.low)
+            writer.int32(newValue.leaderEpoch.rawValue)
+            unknownTaggedFields = [RawTaggedField(tag: Self.attachmentTag, data: writer.finish())]
+        }
+    }
+}

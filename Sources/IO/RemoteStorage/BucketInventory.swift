@@ -1,0 +1,97 @@
+internal import Bytes
+internal import Model
+public import Ports
+public import RemoteLogMetadata
+
+/// The objects of one segment in the listing of a bucket.
+public struct ListedSegment: Hashable, Sendable {
+    public let name: RemoteSegmentName
+    /// The size in bytes of each object that exists.
+    public fileprivate(set) var sizes: [RemoteObjectKind: Int64] = [:]
+    /// True if the segment has a deletion mark.
+    public fileprivate(set) var isDeleted = false
+
+    /// True if the segment has a manifest. Otherwise its upload or its deletion has not finished.
+    public var hasManifest: Bool { sizes[.manifest] != nil }
+}
+
+/// The listing of a bucket, grouped by segment (decision 0372).
+public struct BucketInventory: Sendable {
+    /// The segments in the order of the listing, which sorts the segments of a partition by start offset.
+    public private(set) var segments: [ListedSegment] = []
+    /// The keys that belong to no segment, except for the key of the owner object.
+    public private(set) var foreignKeys: [String] = []
+
+    /// - Parameter objects: The objects in the order of their keys.
+    public init(_ objects: [ObjectSummary], keys: RemoteObjectKeys) {
+        for object in objects where object.key != keys.ownerKey {
+            let parsed = keys.parse(object.key)
+            guard let name = parsed?.name ?? keys.parseDeletionMark(object.key) else {
+                foreignKeys.append(object.key)
+                continue
+            }
+            if segments.last?.name != name { segments.append(ListedSegment(name: name)) }
+            if let kind = parsed?.kind {
+                segments[segments.count - 1].sizes[kind] = object.size
+            } else {
+                segments[segments.count - 1].isDeleted = true
+            }
+        }
+    }
+}
+
+extension RemoteStorageManager {
+    /// Derives the metadata of a listed segment from its manifest. This method needs no encryption key, and reads no
+    /// other object. It fails with `corrupt` if the manifest is invalid or contradicts the listing.
+    public func readMetadata(
+        of segment: ListedSegment, completion: @escaping Completion<RemoteSegmentMetadata>
+    ) {
+        let key = keys.key(.manifest, of: segment.name)
+        store.read(key, range: 0..<Int64(ManifestDocument.sizeMax) + 1) { [self] result in
+            completion(
+                result.decoded { bytes throws(RemoteStorageError) in
+                    let document = try decoding(key) { () throws(MalformedData) in
+                        try ManifestDocument(decoding: bytes)
+                    }
+                    return try metadata(of: segment, in: document)
+                })
+        }
+    }
+
+    private func metadata(of segment: ListedSegment, in document: ManifestDocument)
+        throws(RemoteStorageError) -> RemoteSegmentMetadata
+    {
+        let name = segment.name
+        guard let summary = document.summary, document.startOffset == name.startOffset,
+            summary.endOffset >= name.startOffset, summary.endOffset < Offset(Int64.max),
+            let size = Int32(exactly: document.chunks.segmentSize),
+            let metadata = RemoteSegmentMetadata(
+                id: name.segmentID, offsets: name.startOffset..<summary.endOffset.next,
+                maxTimestamp: summary.maxTimestamp, size: size,
+                leaderEpochs: summary.leaderEpochs.map { EpochStart($0.epoch, at: $0.startOffset) },
+                hasTransactionIndex: document.indexes[.transaction]?.isEmpty == false)
+        else {
+            throw .corrupt(
+                key: keys.key(.manifest, of: name),
+                reason: "it lacks valid offsets and leader epochs for this segment")
+        }
+        for (kind, expected) in [
+            (RemoteObjectKind.log, document.logSize), (.indexes, document.indexesSize),
+        ] where segment.sizes[kind] != expected {
+            let found = segment.sizes[kind].map { "it has \($0) bytes instead of \(expected)" }
+            throw .corrupt(key: keys.key(kind, of: name), reason: found ?? "it is missing")
+        }
+        return metadata
+    }
+}
+
+extension RemoteStorageError {
+    /// True if an object is missing or corrupt. Other errors say nothing about the object.
+    public var isDamage: Bool {
+        switch self {
+        case .store(let error): error.kind == .noSuchKey
+        case .corrupt: true
+        case .encryption: false
+        }
+    }
+}

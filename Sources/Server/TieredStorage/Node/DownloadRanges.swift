@@ -1,0 +1,47 @@
+/// The byte ranges in which a remote segment is downloaded and cached (decision 0373).
+///
+/// The size of a range is the smallest size times a power of two, and a range starts at a multiple of its size. A
+/// position therefore lies in only a few possible ranges.
+struct DownloadRanges: Hashable {
+    /// The possible sizes in bytes, in descending order. The list is never empty.
+    private let sizes: [Int]
+    private let segmentSize: Int
+
+    /// - Parameters:
+    ///   - preferredSizes: The smallest and the largest size in bytes, unless a chunk is larger.
+    ///   - chunkSize: The number of bytes that can only be decoded together, or 1 for a plain segment.
+    init(segmentSize: Int, preferredSizes: ClosedRange<Int>, chunkSize: Int) {
+        var sizes = [max(preferredSizes.lowerBound / chunkSize, 1) * chunkSize]
+        while sizes[0] * 2 <= preferredSizes.upperBound { sizes.insert(sizes[0] * 2, at: 0) }
+        (self.sizes, self.segmentSize) = (sizes, segmentSize)
+    }
+
+    var smallestSize: Int { sizes[sizes.count - 1] }
+
+    private func range(containing position: Int, size: Int) -> Range<Int> {
+        let start = position / size * size
+        return start..<min(start + size, segmentSize)
+    }
+
+    /// Returns all ranges that contain `position`, with the largest range first.
+    func ranges(containing position: Int) -> [Range<Int>] {
+        sizes.map { range(containing: position, size: $0) }
+    }
+
+    /// Returns the range to download for a reader at `position`. The range repeats less than `smallestSize` of the
+    /// bytes before that position, and exceeds `sizeLimit` only if every range does.
+    func download(at position: Int, sizeLimit: Int) -> Range<Int> {
+        let start = position / smallestSize * smallestSize
+        let size = sizes.first { $0 <= sizeLimit && start % $0 == 0 } ?? smallestSize
+        return range(containing: position, size: size)
+    }
+
+    /// Returns all ranges that overlap `positions`, in a stable order and without repetitions.
+    func ranges(overlapping positions: Range<Int>) -> [Range<Int>] {
+        var seen: Set<Range<Int>> = []
+        return sizes.flatMap { size in
+            stride(from: positions.lowerBound / size * size, to: positions.upperBound, by: size)
+                .map { range(containing: $0, size: size) }
+        }.filter { seen.insert($0).inserted }
+    }
+}

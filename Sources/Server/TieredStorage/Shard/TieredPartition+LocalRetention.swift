@@ -1,0 +1,147 @@
+internal import Configuration
+internal import LogManager
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import RemoteLogMetadata
+internal import RemoteStorage
+internal import Replicas
+internal import ServerCore
+
+/// The deletion of local segments that are uploaded. A replica first checks that the bucket still has their objects
+/// (decision 0371).
+extension TieredPartition {
+    /// The time for which a replica on a full disk waits for that check.
+    private static let fullDiskTimeout = Duration.seconds(2)
+    /// The divisor of the local size that one pass frees on a full disk.
+    private static let fullDiskDivisor: Int64 = 4
+
+    func applyLocalRetention() {
+        guard let tiering = settingsForLocalRetention() else { return }
+        do throws(LogError) {
+            // Mark the log as tiered before any segment is deleted. With that mark, the log also persists its
+            // start offset when total retention deletes local segments.
+            if partition.log.isOnDisk { try partition.log.markTiered() }
+            // This call deletes nothing, but it rolls an expired active segment.
+            _ = try partition.log.deleteUploadedSegments(
+                below: .zero, age: tiering.localRetention, bytes: tiering.localRetentionBytes,
+                highWatermark: partition.highWatermark, now: context.loop.wallTime)
+        } catch {
+            partition.storageFailed(error)
+            guard error.isNoSpace else { return }
+        }
+        guard let end = endOfDueSegments(tiering) else { return confirming.failure = nil }
+        if partition.directory.isFull, isStoreUnreachable {
+            deleteLocalSegments(below: end)
+        } else if confirming.mayStart(at: context.loop.now) {
+            confirming.isRunning = true
+            confirmObjects(from: partition.log.logStartOffset, below: end)
+        }
+    }
+
+    /// Returns the topic's settings, or nil if the replica must not delete local segments now.
+    private func settingsForLocalRetention() -> TieringConfiguration? {
+        guard isCurrent, isLoaded, metadataLoss == nil, let tiering = partition.settings.tiering,
+            !tiering.isCopyDisabled, !partition.areAppendsBlocked, !context.isDeletionHeld
+        else { return nil }
+        guard tiering == loadedSettings else {
+            reloadMetadata(for: tiering)
+            return nil
+        }
+        return tiering
+    }
+
+    /// Reads the metadata topic to its end, and then applies the changed local retention. One metadata update can
+    /// disable and enable tiered storage, so the replica may not have read a withdrawal yet (decision 0298).
+    private func reloadMetadata(for tiering: TieringConfiguration) {
+        guard reloading.mayStart(at: context.loop.now) else { return }
+        reloading.isRunning = true
+        service.metadata.catchUp(partition.key, in: context) { [self] failure in
+            if failure == nil { loadedSettings = tiering }
+            finish(\.reloading, "load", failure) { [self] in applyLocalRetention() }
+        }
+    }
+
+    /// Returns the end offset of the uploaded segments that exceed the local retention, or nil if there are none. On a
+    /// full disk, the oldest uploaded segments are due regardless of the local retention.
+    private func endOfDueSegments(_ tiering: TieringConfiguration) -> Offset? {
+        let (log, uploadedEnd) = (partition.log, remoteLog().uploadedEnd)
+        var excess = log.size - (tiering.localRetentionBytes ?? .max)
+        var bytesToFree = partition.directory.isFull ? log.size / Self.fullDiskDivisor : 0
+        var end: Offset?
+        for segment in log.sealedSegments.prefix(while: { $0.offsets.upperBound <= uploadedEnd }) {
+            let size = Int64(segment.size)
+            guard
+                bytesToFree > 0 || excess >= size || isOlder(segment, than: tiering.localRetention)
+            else { break }
+            (excess, bytesToFree) = (max(excess, 0) - size, bytesToFree - size)
+            end = segment.offsets.upperBound
+        }
+        return end
+    }
+
+    private func isOlder(_ segment: SealedSegment, than age: Duration?) -> Bool {
+        guard let age else { return false }
+        do throws(LogError) {
+            return context.loop.wallTime - (try partition.log.newestTime(of: segment)) > age
+        } catch {
+            partition.storageFailed(error)
+            return false
+        }
+    }
+
+    /// True if the latest check has failed or is overdue, without showing that an object is missing.
+    private var isStoreUnreachable: Bool {
+        guard let failure = confirming.failure else {
+            return confirming.isRunning
+                && context.loop.now - confirmationTime > Self.fullDiskTimeout
+        }
+        guard case .store(let kind) = failure.cause else { return false }
+        return kind != .noSuchKey
+    }
+
+    /// Checks the remote segments that cover the offsets, and deletes each local segment once it is covered.
+    private func confirmObjects(from offset: Offset, below end: Offset) {
+        guard offset < end, isCurrent, let part = remoteLog().part(at: offset) else {
+            return finish(\.confirming, "confirmUpload", nil) {}
+        }
+        confirmationTime = context.loop.now
+        let resume = context.callback { [self] (result: Result<Void, RemoteStorageError>) in
+            guard case .failure(let error) = result else {
+                deleteLocalSegments(below: part.offsets.upperBound)
+                return confirmObjects(from: part.offsets.upperBound, below: end)
+            }
+            let failed = { [self] (_: RemoteLogFailure?) in
+                finish(\.confirming, "confirmUpload", RemoteLogFailure(error)) { [self] in
+                    applyLocalRetention()
+                }
+            }
+            // Retention may have deleted the segment during the check.
+            guard error.isDamage, mayLead,
+                remoteLog().list.state(of: part.segment.id) == .copyFinished
+            else { return failed(nil) }
+            // After a withdrawal, the leader uploads all its local records again.
+            enqueue(in: manager.copies, completion: failed) { [self] end in
+                service.metadata.append([.withdrawal], of: name, in: context, then: end)
+            }
+        }
+        service.storage.confirmObjects(of: name.objects(of: part.segment), completion: resume)
+    }
+
+    /// Deletes the local segments that end at or below `offset` and are still due.
+    private func deleteLocalSegments(below offset: Offset) {
+        guard let tiering = settingsForLocalRetention(), let due = endOfDueSegments(tiering) else {
+            return
+        }
+        let (log, end) = (partition.log, min(offset, due))
+        do throws(LogError) {
+            let removal = try log.deleteUploadedSegments(
+                below: end, age: nil, bytes: log.size(ofSegmentsEndingAbove: end),
+                highWatermark: partition.highWatermark, now: context.loop.wallTime)
+            guard let removal else { return }
+            manager.replicaManager.maintenance.handleDeletedSegments(removal, of: partition)
+        } catch {
+            partition.storageFailed(error)
+        }
+    }
+}

@@ -1,0 +1,152 @@
+internal import Model
+internal import ObjectAccess
+internal import Ports
+internal import RemoteLogMetadata
+internal import RemoteStorage
+internal import Replicas
+internal import ServerCore
+internal import Telemetry
+
+/// One attempt of an elected replica to find and index the segments that reach further than both its log and the remote
+/// log metadata (decision 0372). Confined to the partition's loop.
+///
+/// Such segments exist if the topic was attached to the bucket, or if the log and the metadata have both lost records.
+final class SegmentDiscovery {
+    /// The time for which a replica that has a history waits for the store's first response.
+    private static let listingTimeout = Duration.seconds(3)
+    private static let objectsMax = 3_000_000
+    /// The number of manifests that are read concurrently. Their segments share one append to the metadata topic.
+    private static let batchSize = 8
+
+    private let name: RemotePartitionName
+    private let logEnd: Offset
+    private let leaderEpoch: LeaderEpoch
+    private let service: RemoteLogService
+    private let context: ShardContext
+    private var completion: ((RemoteLogFailure?) -> Void)?
+    private var timer: TimerID?
+
+    /// - Parameter completion: Called once. It receives nil if the replica may rely on the metadata.
+    init(
+        of name: RemotePartitionName, logEnd: Offset, leaderEpoch: LeaderEpoch,
+        service: RemoteLogService, context: ShardContext,
+        completion: @escaping (RemoteLogFailure?) -> Void
+    ) {
+        (self.name, self.logEnd, self.leaderEpoch) = (name, logEnd, leaderEpoch)
+        (self.service, self.context, self.completion) = (service, context, completion)
+    }
+
+    private var list: RemoteSegmentList? { service.metadata[name.key] }
+
+    func start() {
+        // An outage of the store must not stop the producers of a partition that shows no sign of a loss.
+        let hasHistory = logEnd > .zero || list != nil
+        if hasHistory {
+            timer = context.loop.scheduleTimer(at: context.loop.now + Self.listingTimeout) {
+                [self] in
+                timer = nil
+                completion.take()?(nil)
+            }
+        }
+        let resume = context.callback { [self] (result: Result<Offset?, RemoteStorageError>) in
+            if let timer = timer.take() { context.loop.cancelTimer(timer) }
+            guard completion != nil else { return }
+            switch result {
+            case .success(let end):
+                let indexedEnd = list?.segments.map(\.offsets.upperBound).max() ?? .zero
+                if end ?? .zero > max(logEnd, indexedEnd) { listSegments() } else { finish(nil) }
+            case .failure(let error) where hasHistory && (logEnd > .zero || !error.isDamage):
+                finish(nil)
+            case .failure(.store(let error)) where error.kind != .noSuchKey:
+                finish(RemoteLogFailure(RemoteStorageError.store(error)))
+            case .failure: listSegments()
+            }
+        }
+        service.storage.findUploadedEnd(
+            topic: name.topic.text, topicID: name.key.topicID.uuid, partition: name.key.partition,
+            from: list?.segments.last { $0.state == .copyFinished }?.startOffset ?? .zero,
+            completion: resume)
+    }
+
+    private func finish(_ failure: RemoteLogFailure?) { completion.take()?(failure) }
+
+    private func listSegments() {
+        let keys = service.storage.keys
+        let resume = context.callback {
+            [self] (result: Result<BucketInventory, ObjectStorageError>) in
+            switch result {
+            case .failure(let error): finish(RemoteLogFailure(RemoteStorageError.store(error)))
+            case .success(let inventory):
+                // A leader records a segment before it uploads the objects. After this catch-up, an unknown segment
+                // therefore cannot be a former leader's upload in progress.
+                service.metadata.catchUp(name.key, in: context) { [self] failure in
+                    guard failure == nil else { return finish(failure) }
+                    let known = Set(list?.segments.map(\.id) ?? [])
+                    let unknown = inventory.segments.filter {
+                        $0.hasManifest && !known.contains($0.name.segmentID)
+                    }
+                    index(unknown[...])
+                }
+            }
+        }
+        let prefix = keys.partitionPrefix(
+            topic: name.topic.text, topicID: name.key.topicID.uuid, partition: name.key.partition)
+        service.storage.store.listAll(prefix: prefix, countLimit: Self.objectsMax) { result in
+            resume(result.map { BucketInventory($0, keys: keys) })
+        }
+    }
+
+    /// Indexes the segments in ascending order, so that an interrupted attempt leaves the last segment unindexed.
+    private func index(_ segments: ArraySlice<ListedSegment>) {
+        typealias Outcome = Result<RemoteSegmentMetadata, RemoteStorageError>
+        let batch = Array(segments.prefix(Self.batchSize))
+        guard !batch.isEmpty else { return finish(nil) }
+        var outcomes: [Int: Outcome] = [:]
+        for (number, segment) in batch.enumerated() {
+            let resume = context.callback { [self] (outcome: Outcome) in
+                outcomes[number] = outcome
+                guard outcomes.count == batch.count else { return }
+                var changes: [RemoteLogEvent.Change] = []
+                for (number, outcome) in outcomes.sorted(by: { $0.key < $1.key }) {
+                    do throws(RemoteLogFailure) {
+                        changes += try self.changes(indexing: batch[number], outcome)
+                    } catch {
+                        return finish(error)
+                    }
+                }
+                service.metadata.append(changes, of: name, in: context) { [self] failure in
+                    if failure == nil {
+                        index(segments.dropFirst(batch.count))
+                    } else {
+                        finish(failure)
+                    }
+                }
+            }
+            service.storage.readMetadata(of: segment, completion: resume)
+        }
+    }
+
+    private func changes(
+        indexing listed: ListedSegment, _ outcome: Result<RemoteSegmentMetadata, RemoteStorageError>
+    ) throws(RemoteLogFailure) -> [RemoteLogEvent.Change] {
+        switch outcome {
+        case .failure(let error):
+            guard error.isDamage else { throw RemoteLogFailure(error) }
+            context.node.log.write(
+                .error, "remoteSegmentNotIndexed", peer: "partition", ["cause": error])
+            return []
+        case .success(let segment) where segment.lastEpoch > leaderEpoch:
+            // A copy of the cluster does not follow the owner's later elections.
+            if service.ownership.denial?.reason == .otherAddresses || context.isBucketReadOnly {
+                return []
+            }
+            throw RemoteLogFailure(
+                .metadata,
+                "The bucket has records of leader epoch \(segment.lastEpoch.rawValue), but the cluster metadata has "
+                    + "epoch \(leaderEpoch.rawValue), so that metadata is outdated. Run martlet storage "
+                    + "recover-quorum, which raises the epochs.")
+        case .success(let segment):
+            return RemoteLogEvent.Change.indexing(segment, isDeleted: listed.isDeleted)
+        }
+    }
+}

@@ -1,0 +1,57 @@
+internal import InternalRecords
+internal import Metadata
+internal import Model
+
+/// The controller's part in the deletion and the attachment of tiered topics.
+extension Controller {
+    private static let deletedTopicsConfig = "remote.log.storage.deleted.topics"
+    /// The maximum number of IDs in `deletedTopicsConfig`. That many IDs fit into one config value.
+    private static let deletedTieredTopicsMax = 1_000
+    /// The highest first leader epoch of an attached topic, which leaves enough epochs for its elections.
+    private static let attachedEpochMax = LeaderEpoch(Int32.max / 2)
+
+    /// The cluster-wide configs that the legacy AlterConfigs keeps if a client omits them.
+    static let tieredStorageStateConfigs = [
+        deletedTopicsConfig, "remote.log.storage.owner.tokens", "remote.log.storage.read.only",
+    ]
+
+    private var deletedTieredTopics: [String] {
+        let value = image.config(Self.deletedTopicsConfig, of: ConfigResource(.broker, "")) ?? ""
+        return value.split(separator: ",").map(String.init)
+    }
+
+    /// Records which of the deleted topics may have remote segments, so that a broker can delete the segments even if
+    /// it has not seen the deletion (decision 0371).
+    func recordDeletedTieredTopics(among deleted: [TopicID], in draft: inout MetadataDraft) {
+        let tiered = deleted.filter { id in
+            guard let name = image.topic(id)?.name else { return false }
+            return ["remote.storage.enable", "remote.log.delete.on.disable"].contains {
+                image.canonicalConfig($0, of: ConfigResource(.topic, name)) == "true"
+            }
+        }.map(\.description)
+        guard !tiered.isEmpty else { return }
+        let added = Set(tiered)
+        let ids = deletedTieredTopics.filter { !added.contains($0) } + tiered
+        let value = ids.suffix(Self.deletedTieredTopicsMax).joined(separator: ",")
+        draft.append(.config(ConfigRecord(.broker, "", Self.deletedTopicsConfig, value)))
+    }
+
+    /// Returns the ID that the request has chosen for an attached topic. Throws if the cluster has used that ID.
+    func attachedID(of topic: NewTopic, _ draft: MetadataDraft) throws(ControllerError) -> TopicID {
+        // Kafka reserves the IDs whose upper half is zero.
+        guard let (id, epoch) = topic.attachment, id.uuid.high != 0, epoch > .zero,
+            epoch <= Self.attachedEpochMax
+        else {
+            throw ControllerError(
+                .invalidRequest, "The ID or the leader epoch of the attached topic is invalid.")
+        }
+        guard draft.image.topic(id) == nil, image.deletedTopic(id) == nil,
+            !deletedTieredTopics.contains(id.description)
+        else {
+            throw ControllerError(
+                .invalidRequest,
+                "The topic ID \(id) belongs to an existing or a deleted topic of this cluster.")
+        }
+        return id
+    }
+}

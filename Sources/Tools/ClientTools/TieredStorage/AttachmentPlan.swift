@@ -1,0 +1,47 @@
+internal import Model
+internal import RemoteStorage
+
+/// The decision which topics of a bucket `martlet tiered-storage attach` creates.
+struct AttachmentPlan {
+    private(set) var attachments: [TopicAttachment] = []
+    /// The lines that describe what the cluster receives.
+    private(set) var report: [String] = []
+    /// The reasons why nothing may be attached, each with its remedy.
+    private(set) var obstacles: [String] = []
+
+    /// - Parameters:
+    ///   - existing: The topics of the cluster.
+    ///   - acceptsLoss: Whether a topic is attached although it has damaged or missing segments.
+    init(_ stored: [StoredTopic], existing: [(name: Identifier, id: TopicID)], acceptsLoss: Bool) {
+        let existingIDs = Dictionary(existing.map { ($0.name, $0.id) }) { first, _ in first }
+        for topic in stored {
+            guard existingIDs[topic.name] != topic.id else {
+                report.append("\(topic.label): skipped, because the cluster already has this topic")
+                continue
+            }
+            let attachment = TopicAttachment(
+                name: topic.name, id: topic.id,
+                partitions: topic.partitions { !$0.listed.isDeleted })
+            report += attachment.summary + attachment.gaps
+            if !acceptsLoss, !topic.damage.isEmpty || !attachment.gaps.isEmpty {
+                obstacles.append(
+                    "\(topic.label) has damaged or missing segments. Restore their objects, select other topics "
+                        + "with --topic, or pass --accept-loss.")
+            }
+            if attachment.partitions.isEmpty {
+                report.append(
+                    "\(topic.label): skipped, because it has no intact segment that is not deleted")
+            } else if existingIDs[topic.name] != nil {
+                obstacles.append(
+                    "\(topic.label) has the name of another topic of the cluster. Delete that topic, or select "
+                        + "other topics with --topic.")
+            } else if let other = attachments.first(where: { $0.name == topic.name }) {
+                obstacles.append(
+                    "The bucket has the topic \(topic.name) with the IDs \(other.id) and \(topic.id), because the "
+                        + "topic was created again. Select the topics with --topic-id.")
+            } else {
+                attachments.append(attachment)
+            }
+        }
+    }
+}

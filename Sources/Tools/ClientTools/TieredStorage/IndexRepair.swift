@@ -1,0 +1,143 @@
+internal import Bytes
+internal import ClientRuntime
+internal import Diagnostics
+internal import Model
+internal import Platform
+internal import RemoteLogMetadata
+internal import RemoteStorage
+internal import ToolKit
+
+/// The repair of `__remote_log_metadata` from the manifests in the bucket (decision 0372).
+struct IndexRepair {
+    let admin: Admin
+    let client: ClientConfiguration
+    let host: ToolContext
+    /// The metadata, which must have been read after the bucket was listed.
+    let catalog: RemoteLogCatalog
+    let isDryRun: Bool
+
+    /// Returns the segments that the metadata neither offers to readers nor marks as deleted.
+    func unindexedSegments(in inventory: BucketInventory) -> [ListedSegment] {
+        var indexed = catalog.deletedSegments
+        for key in catalog.cache.partitions {
+            indexed.formUnion(
+                (catalog.cache[key]?.segments ?? []).filter { $0.state != .copyStarted }.map(\.id))
+        }
+        return inventory.segments.filter { !indexed.contains($0.name.segmentID) }
+    }
+
+    /// Returns the segments that the repair adds: the segments that fill `gaps`, and the segments whose deletion the
+    /// owner must complete. The leader still has the records of the other segments, or has given up these records.
+    static func selected(among unindexed: [StoredTopic.Segment], gaps: [Range<Offset>])
+        -> [StoredTopic.Segment]
+    {
+        unindexed.filter {
+            $0.listed.isDeleted || gaps.contains(where: $0.metadata.offsets.overlaps)
+        }
+    }
+
+    /// Repairs the metadata of a topic, and returns true if the metadata then covers all remote offsets.
+    func repair(_ topic: TopicDescription, from unindexed: StoredTopic?) async throws(ToolFailure)
+        -> Bool
+    {
+        var isComplete = true
+        for number in topic.partitions.map(\.partition) {
+            let (partition, key) = (
+                TopicPartition(topic.name, number), PartitionKey(topic.id, number)
+            )
+            let candidates = unindexed?.segments.filter { $0.partition == number } ?? []
+            let added: [StoredTopic.Segment]
+            let remaining: [Range<Offset>]
+            do throws(ClientError) {
+                (added, remaining) = try await plan(for: partition, key, candidates: candidates)
+            } catch {
+                isComplete = false
+                host.output.line(
+                    "\(partition): not repaired, because its leader did not respond: \(error.description)"
+                )
+                continue
+            }
+            if !added.isEmpty {
+                if !isDryRun { try await append(added, of: topic.name, key) }
+                host.output.line(
+                    "\(partition): \(isDryRun ? "would index" : "indexed") \(counted(added.count, "segment"))"
+                )
+            }
+            if candidates.count > added.count {
+                host.output.line(
+                    "\(partition): omitted \(counted(candidates.count - added.count, "segment")) that the log does "
+                        + "not need")
+            }
+            for gap in remaining {
+                isComplete = false
+                host.output.line(
+                    "\(partition): the bucket has no intact segment for the offsets \(gap.lowerBound.rawValue) to "
+                        + "\(gap.upperBound.rawValue - 1)")
+            }
+        }
+        return isComplete
+    }
+
+    private func plan(
+        for partition: TopicPartition, _ key: PartitionKey, candidates: [StoredTopic.Segment]
+    )
+        async throws(ClientError) -> (added: [StoredTopic.Segment], remainingGaps: [Range<Offset>])
+    {
+        let localStart = try await offset(.earliestLocal, of: partition)
+        let start = try await offset(.earliest, of: partition)
+        guard start < localStart else { return (Self.selected(among: candidates, gaps: []), []) }
+        let indexed = catalog.readableSegments(of: key)
+        let ends = try await RemoteLogVerification.epochEnds(
+            of: indexed + candidates.map(\.metadata), in: partition, using: admin)
+        func gaps(adding added: [StoredTopic.Segment]) -> [Range<Offset>] {
+            let segments = indexed + added.filter { !$0.listed.isDeleted }.map(\.metadata)
+            return RemoteLogVerification.gaps(
+                between: segments.sorted { $0.startOffset < $1.startOffset },
+                in: start..<localStart,
+                epochEnds: ends)
+        }
+        let added = Self.selected(among: candidates, gaps: gaps(adding: []))
+        return (added, gaps(adding: added))
+    }
+
+    private func offset(_ spec: OffsetSpec, of partition: TopicPartition) async throws(ClientError)
+        -> Offset
+    {
+        guard let listed = try await admin.listOffsets([(partition, spec)]).first else {
+            throw .rejected(.unknownTopicOrPartition, message: nil)
+        }
+        return try listed.result.get().offset
+    }
+
+    private func append(
+        _ segments: [StoredTopic.Segment], of topic: Identifier, _ key: PartitionKey
+    )
+        async throws(ToolFailure)
+    {
+        let name = RemoteLogMetadataTopic.name
+        let described = try await requireSuccess(await admin.describeTopics([name]))
+        guard let partitionCount = described.first?.1.value?.partitions.count, partitionCount > 0
+        else {
+            throw .failed("The topic \(name) is unavailable. Run martlet explain topic \(name).")
+        }
+        let home = Murmur2.partition(
+            of: RemoteLogMetadataTopic.partitioningKey(of: key), among: partitionCount)
+        let producer = Producer(client, runtime: try host.runtime())
+        do {
+            for segment in segments {
+                for change in RemoteLogEvent.Change.indexing(
+                    segment.metadata, isDeleted: segment.listed.isDeleted)
+                {
+                    let value = try RemoteLogEvent(change, topic: topic, partition: key)
+                        .encoded(by: .none, at: SystemClock.wall())
+                    _ = try await producer.send(
+                        ProducerRecord(topic: name, partition: home, value: value))
+                }
+            }
+        } catch {
+            throw .failed(
+                "\(name) cannot be written: \(error) Run the command again to continue the repair.")
+        }
+        await producer.close()
+    }
+}

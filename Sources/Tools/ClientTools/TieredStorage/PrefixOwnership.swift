@@ -1,0 +1,102 @@
+internal import Bytes
+internal import ClientRuntime
+internal import Model
+internal import ObjectAccess
+internal import Ports
+internal import RemoteLogMetadata
+internal import RemoteStorage
+internal import ToolKit
+
+/// A tool's view of the owner of a bucket's prefix (decision 0370).
+struct PrefixOwnership {
+    /// The time within which a renewal that the former owner had started is expected to reach the store.
+    private static let settlingTime = Duration.seconds(2)
+    private static let allBrokers = ConfigResource(.broker, "")
+
+    let bucket: Bucket
+    let admin: Admin
+    let host: ToolContext
+
+    private var url: String { bucket.manager.store.url }
+
+    /// Returns the owner object, or nil if no cluster has claimed the prefix.
+    func readOwner() async throws(ToolFailure) -> BucketOwner? {
+        do {
+            let content = try await bucket.request {
+                $0.readWhole(
+                    bucket.manager.keys.ownerKey, sizeLimit: BucketOwner.sizeMax, completion: $1)
+            }
+            return BucketOwner(parsing: content.utf8 ?? "")
+        } catch .store(let error) where error.kind == .noSuchKey {
+            return nil
+        } catch {
+            throw .failed("The bucket cannot be read: \(error.description)")
+        }
+    }
+
+    /// Returns the reason why the cluster must not change the bucket, or nil if the cluster may.
+    func denial(by owner: BucketOwner?) async throws(ToolFailure) -> String? {
+        let clusterID = try await requireSuccess(await admin.describeCluster()).clusterID
+        let configs = try await requireSuccess(await admin.describeConfigs([Self.allBrokers]))
+            .flatMap(\.entries)
+        func value(of name: String) -> String { configs.first { $0.name == name }?.value ?? "" }
+        guard value(of: BucketOwner.readOnlyConfigName) != "true" else {
+            return "The cluster has attached \(url) read-only."
+        }
+        let tokens = value(of: BucketOwner.tokensConfigName).split(separator: ",").map(String.init)
+        guard let owner,
+            let denial = owner.denial(clusterID: clusterID, address: nil, tokens: tokens)
+        else { return nil }
+        return denial == .otherCluster
+            ? "\(url) belongs to cluster \(owner.clusterID), and the brokers belong to cluster \(clusterID)."
+            : "The owner of \(url) has newer cluster metadata than the brokers."
+    }
+
+    /// Throws unless the cluster may change the bucket.
+    func require() async throws(ToolFailure) {
+        guard let denial = try await denial(by: readOwner()) else { return }
+        throw .failed(
+            "\(denial) Correct --config or --bootstrap-server, or run martlet tiered-storage take-over."
+        )
+    }
+
+    /// Forbids the brokers to change the bucket. Throws if the cluster is the owner, whose uploads would stop.
+    func makeReadOnly() async throws(ToolFailure) {
+        if let owner = try await readOwner(), try await denial(by: owner) == nil {
+            throw .failed(
+                "This cluster owns \(url), so it cannot attach it read-only. Use --as-owner.")
+        }
+        try await change(.set(BucketOwner.readOnlyConfigName, "true"))
+    }
+
+    /// Makes the cluster the owner, and fences the former owner.
+    func takeOver() async throws(ToolFailure) {
+        let entropy = try host.runtime().entropy
+        let token = UUID.random { entropy.next() }.description
+        var owner = BucketOwner(
+            clusterID: try await requireSuccess(await admin.describeCluster()).clusterID)
+        owner.token = token
+        // The brokers must know the token before the store has it. They add their addresses to the object later.
+        try await change(.append(BucketOwner.tokensConfigName, token))
+        do {
+            try await bucket.request { [content = SharedBytes(utf8: owner.text)] in
+                $0.write(
+                    bucket.manager.keys.ownerKey, bytes: content, mode: .overwrite, completion: $1)
+            }
+        } catch {
+            throw .failed("The owner object cannot be written: \(error.description)")
+        }
+        try await change(.set(BucketOwner.readOnlyConfigName, "false"))
+        guard await pause(for: Self.settlingTime) else { throw .exit(ExitCode.interrupted) }
+        if let denial = try await denial(by: readOwner()) {
+            throw .failed(
+                "The former owner has renewed its ownership. \(denial) Run the command again.")
+        }
+        host.output.line(
+            "This cluster now owns \(url). No other Martlet cluster changes its objects.")
+    }
+
+    private func change(_ change: ConfigChange) async throws(ToolFailure) {
+        try await requireSuccess(await admin.alterConfigs(of: Self.allBrokers, [change]))
+    }
+}

@@ -1,0 +1,126 @@
+internal import Model
+internal import ObjectAccess
+internal import Ports
+internal import RemoteLogMetadata
+internal import RemoteStorage
+internal import ToolKit
+
+/// The segments that a bucket has for one topic ID, according to its listing and its manifests (decision 0372).
+struct StoredTopic {
+    struct Segment: Sendable {
+        let listed: ListedSegment
+        let metadata: RemoteSegmentMetadata
+
+        var partition: Int32 { listed.name.partition }
+    }
+
+    let name: Identifier
+    let id: TopicID
+    /// The intact segments in the order of the listing, including the segments that have a deletion mark.
+    var segments: [Segment] = []
+    /// One sentence for each segment that has a manifest but cannot be read.
+    var damage: [String] = []
+    /// The keys of the objects that belong to a segment without a manifest. An interrupted upload leaves such objects.
+    var unfinishedKeys: [String] = []
+
+    /// The name and the ID of the topic, for messages.
+    var label: String { "\(name) (\(id))" }
+
+    /// Returns the segments of each partition in ascending order of start offset, with the lowest partition first.
+    func partitions(where isIncluded: (Segment) -> Bool) -> [(number: Int32, segments: [Segment])] {
+        Dictionary(grouping: segments.filter(isIncluded), by: \.partition)
+            .map { (number: $0.key, segments: $0.value) }.sorted { $0.number < $1.number }
+    }
+
+    /// Splits the segments of one partition at each offset that no segment contains.
+    static func runs(of segments: [Segment]) -> [(offsets: Range<Offset>, segments: [Segment])] {
+        var runs: [(offsets: Range<Offset>, segments: [Segment])] = []
+        for segment in segments {
+            let offsets = segment.metadata.offsets
+            guard let last = runs.last?.offsets, offsets.lowerBound <= last.upperBound else {
+                runs.append((offsets, [segment]))
+                continue
+            }
+            runs[runs.count - 1].offsets =
+                last.lowerBound..<max(last.upperBound, offsets.upperBound)
+            runs[runs.count - 1].segments.append(segment)
+        }
+        return runs
+    }
+
+    /// The lines that report the objects which are not part of an intact segment.
+    var findings: [String] {
+        damage.map { "\(label): \($0)" }
+            + unfinishedKeys.map {
+                "\(label): The object \($0) is ignored, because it has no manifest."
+            }
+    }
+}
+
+extension Bucket {
+    private static let objectsMax = 10_000_000
+    /// The number of manifests that are read concurrently.
+    private static let concurrentReads = 10
+
+    /// Lists all objects with the configured key prefix.
+    func listObjects() async throws(ToolFailure) -> [ObjectSummary] {
+        do {
+            return try await request {
+                $0.listAll(prefix: manager.keys.prefix, countLimit: Self.objectsMax, completion: $1)
+            }
+        } catch {
+            throw .failed("The bucket cannot be read: \(error.description)")
+        }
+    }
+
+    /// Reads the manifests of `listed`, and returns the topics sorted by name and ID.
+    func readTopics(of listed: [ListedSegment]) async throws(ToolFailure) -> [StoredTopic] {
+        var topics: [String: StoredTopic] = [:]
+        for start in stride(from: 0, to: listed.count, by: Self.concurrentReads) {
+            let batch = Array(listed[start...].prefix(Self.concurrentReads))
+            let outcomes = await readMetadata(of: batch.filter(\.hasManifest))
+            for segment in batch {
+                let name = segment.name
+                let key = "\(name.topic) \(name.topicID)"
+                var topic =
+                    topics.removeValue(forKey: key)
+                    ?? StoredTopic(name: Identifier(name.topic), id: TopicID(name.topicID))
+                switch outcomes[name] {
+                case .success(let metadata)?:
+                    topic.segments.append(.init(listed: segment, metadata: metadata))
+                case .failure(let error)? where !error.isDamage:
+                    throw .failed("The bucket cannot be read: \(error.description)")
+                // The objects of a deleted segment are removed one at a time.
+                case _ where segment.isDeleted: break
+                case .failure(let error)?: topic.damage.append(error.description)
+                case nil:
+                    topic.unfinishedKeys += RemoteObjectKind.allCases
+                        .filter { segment.sizes[$0] != nil }.map { manager.keys.key($0, of: name) }
+                }
+                topics[key] = topic
+            }
+        }
+        return topics.sorted { $0.key < $1.key }.map(\.value)
+    }
+
+    private typealias Outcome = Result<RemoteSegmentMetadata, RemoteStorageError>
+
+    private func readMetadata(of segments: [ListedSegment]) async -> [RemoteSegmentName: Outcome] {
+        await withTaskGroup(of: (RemoteSegmentName, Outcome).self) { group in
+            for segment in segments {
+                group.addTask { (segment.name, await readMetadata(of: segment)) }
+            }
+            var outcomes: [RemoteSegmentName: Outcome] = [:]
+            for await (name, outcome) in group { outcomes[name] = outcome }
+            return outcomes
+        }
+    }
+
+    private func readMetadata(of segment: ListedSegment) async -> Outcome {
+        do {
+            return .success(try await perform { $0.readMetadata(of: segment, completion: $1) })
+        } catch {
+            return .failure(error)
+        }
+    }
+}

@@ -1,0 +1,259 @@
+internal import ClientRuntime
+internal import Diagnostics
+internal import Model
+internal import Ports
+internal import RemoteStorage
+package import ToolKit
+
+/// The `martlet tiered-storage` tool, which recovers tiered topics from their bucket (decisions 0370 to 0372).
+package enum TieredStorageCommand: Tool {
+    package static let name = "tiered-storage"
+    package static let summary =
+        "Repair the index of a bucket, attach a bucket, or undelete remote segments."
+    package static let synopsis = "(repair | attach | take-over | undelete)"
+    package static let scripts: [String] = []
+    package static let maxPositionals = 1
+    package static let helpExitCode = ExitCode.success
+    package static let flags = [
+        Flag(
+            "config", .value("file"), "A broker's server.properties, which names the bucket.",
+            letter: "c", isRequired: true),
+        Flag("topic", .values("topic"), "Select this topic instead of all topics. Repeatable."),
+        Flag("topic-id", .values("id"), "Select the topic with this ID. Repeatable."),
+        Flag("dry-run", "Print what the command would do, and change nothing."),
+        Flag("read-only", "With attach: never change the bucket.").restricted(to: "attach"),
+        Flag("as-owner", "With attach: take the bucket over from its owner.").restricted(
+            to: "attach"),
+        Flag(
+            "accept-loss",
+            "With attach: also attach the topics that have damaged or missing segments."
+        )
+        .restricted(to: "attach"),
+        Flag("as", .value("topic"), "With undelete: the name of the new topic.").restricted(
+            to: "undelete"),
+        Flag("partitions", .value("count"), "The minimum number of partitions of a new topic."),
+        Flag(
+            "replication-factor", .value("count"),
+            "The number of replicas of a new topic. Default: 3, or the number of brokers."),
+        Flag.bootstrapServer, Flag.commandConfig, Flag.timeout,
+    ]
+
+    package static func run(
+        _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) -> Int32 {
+        guard let action = arguments.positionals.first, subcommands.contains(action) else {
+            throw invalidSubcommand(arguments.positionals.first)
+        }
+        try checkFlags(arguments, of: action)
+        let bucket = try Bucket(configFile: try arguments.required("config"), on: host)
+        let run = Run(
+            arguments: arguments, bucket: bucket, admin: try await host.admin(arguments), host: host
+        )
+        var isComplete = true
+        switch action {
+        case "repair": isComplete = try await run.repair()
+        case "attach": isComplete = try await run.attach()
+        case "undelete": try await run.undelete()
+        default: try await run.ownership.takeOver()
+        }
+        await run.admin.close()
+        return isComplete ? ExitCode.success : ExitCode.failure
+    }
+
+    /// Rejects a missing flag, and a flag that the action would ignore.
+    private static func checkFlags(_ arguments: Arguments, of action: String) throws(ToolFailure) {
+        let layout = ["partitions", "replication-factor"]
+        let ignored = ["repair": layout, "take-over": layout + ["topic", "topic-id", "dry-run"]]
+        if let flag = ignored[action]?.first(where: arguments.has) {
+            throw .usage("Option --\(flag) cannot be used with \(action).")
+        }
+        if action == "attach" { _ = try arguments.exactlyOne(of: ["read-only", "as-owner"]) }
+        guard action == "undelete" else { return }
+        _ = try arguments.exactlyOne(of: ["topic", "topic-id"])
+        _ = try arguments.required("as")
+    }
+
+    private struct Run {
+        /// The maximum number of foreign objects that are named.
+        private static let foreignKeysMax = 20
+
+        let arguments: Arguments
+        let bucket: Bucket
+        let admin: Admin
+        let host: ToolContext
+
+        var ownership: PrefixOwnership { PrefixOwnership(bucket: bucket, admin: admin, host: host) }
+        private var isDryRun: Bool { arguments.has("dry-run") }
+
+        private func print(_ lines: [String]) {
+            for line in lines { host.output.line(line) }
+            host.output.flush()
+        }
+
+        private func isSelected(_ topic: String, _ id: UUID) -> Bool {
+            let (names, ids) = (arguments.values("topic"), arguments.values("topic-id"))
+            return names.isEmpty && ids.isEmpty || names.contains(topic)
+                || ids.contains(id.description)
+        }
+
+        /// Throws if a selected topic is not among `found`.
+        private func requireSelection(among found: [(Identifier, TopicID)], _ place: String)
+            throws(ToolFailure)
+        {
+            let known = Set(found.flatMap { [$0.text, $1.description] })
+            let selected = arguments.values("topic") + arguments.values("topic-id")
+            guard let missing = selected.first(where: { !known.contains($0) }) else { return }
+            throw .failed("Nothing was changed, because \(place) has no topic \(missing).")
+        }
+
+        private func listBucket() async throws(ToolFailure) -> BucketInventory {
+            let inventory = BucketInventory(
+                try await bucket.listObjects(), keys: bucket.manager.keys)
+            let foreign = inventory.foreignKeys
+            print(
+                foreign.prefix(Self.foreignKeysMax).map {
+                    "The object \($0) is ignored, because it is no segment."
+                })
+            if foreign.count > Self.foreignKeysMax {
+                print(["\(foreign.count - Self.foreignKeysMax) more such objects are ignored."])
+            }
+            return inventory
+        }
+
+        private func readSelectedTopics(of segments: [ListedSegment]) async throws(ToolFailure)
+            -> [StoredTopic]
+        {
+            let topics = try await bucket.readTopics(
+                of: segments.filter { isSelected($0.name.topic, $0.name.topicID) })
+            print(topics.flatMap(\.findings))
+            return topics
+        }
+
+        private func create(_ attachments: [TopicAttachment]) async throws(ToolFailure) {
+            let brokerCount = try await requireSuccess(await admin.describeCluster()).nodes.count
+            let partitions = try arguments.number("partitions", in: 1...Int64(Int32.max)) ?? 1
+            let replicas = try arguments.number("replication-factor", in: 1...Int64(Int16.max))
+            for attachment in attachments {
+                try await attachment.create(
+                    partitionCount: Int32(partitions),
+                    replicationFactor: Int16(replicas ?? Int64(min(brokerCount, 3))), using: admin)
+            }
+            for attachment in attachments { try await attachment.waitUntilReadable(using: admin) }
+        }
+
+        // MARK: Actions
+
+        /// Returns true if the index then covers the remote offsets of all selected topics.
+        func repair() async throws(ToolFailure) -> Bool {
+            let inventory = try await listBucket()
+            let existing = try await requireSuccess(await admin.listTopics())
+            try requireSelection(among: existing.map { ($0.name, $0.id) }, "the cluster")
+            let client = try host.clientConfiguration(arguments)
+            let repair = IndexRepair(
+                admin: admin, client: client, host: host,
+                catalog: try await RemoteLogCatalog.load(client, on: host), isDryRun: isDryRun)
+            let stored = try await readSelectedTopics(of: repair.unindexedSegments(in: inventory))
+            let listedIDs = Set(inventory.segments.map(\.name.topicID))
+            let enabled = try await requireSuccess(
+                await admin.topicConfig("remote.storage.enable", of: existing.map(\.name)))
+            var isComplete = true
+            for topic in existing
+            where isSelected(topic.name.text, topic.id.uuid)
+                && (enabled[topic.name] == "true" || listedIDs.contains(topic.id.uuid))
+            {
+                let unindexed = stored.first { $0.id == topic.id && $0.name == topic.name }
+                if try await !repair.repair(topic, from: unindexed) { isComplete = false }
+            }
+            let existingIDs = Set(existing.map(\.id))
+            print(
+                stored.filter { !existingIDs.contains($0.id) }.map {
+                    "\($0.label): not repaired, because the cluster has no such topic. Use attach to create it."
+                })
+            print([
+                isComplete
+                    ? "The index \(isDryRun ? "would cover" : "covers") all remote offsets of the cluster's topics."
+                    : "The index is still incomplete. Restore the objects that are named above from a copy of the "
+                        + "bucket, and run the command again. If there is no copy, give up these offsets and all "
+                        + "earlier offsets with martlet delete-records."
+            ])
+            return isComplete
+        }
+
+        /// Returns true unless a damaged or ambiguous topic has prevented the attachment.
+        func attach() async throws(ToolFailure) -> Bool {
+            let stored = try await readSelectedTopics(of: listBucket().segments)
+            try requireSelection(among: stored.map { ($0.name, $0.id) }, "the bucket")
+            guard !stored.isEmpty else {
+                throw .failed(
+                    "\(bucket.manager.store.url) has no segments. Check the URL and the key prefix."
+                )
+            }
+            let plan = AttachmentPlan(
+                stored,
+                existing: try await requireSuccess(await admin.listTopics()).map {
+                    ($0.name, $0.id)
+                },
+                acceptsLoss: arguments.has("accept-loss"))
+            print(plan.report)
+            guard plan.obstacles.isEmpty else {
+                print(plan.obstacles + ["Nothing was changed."])
+                return false
+            }
+            guard !isDryRun else { return true }
+            if arguments.has("as-owner") {
+                try await ownership.takeOver()
+            } else {
+                try await ownership.makeReadOnly()
+            }
+            try await create(plan.attachments)
+            print([
+                "Attached \(counted(plan.attachments.count, "topic")) with unlimited retention. The bucket does not "
+                    + "store topic configs, or the partitions that have no segment."
+            ])
+            return true
+        }
+
+        func undelete() async throws(ToolFailure) {
+            let name = Identifier(try arguments.required("as"))
+            let stored = try await readSelectedTopics(of: listBucket().segments.filter(\.isDeleted))
+                .filter { !$0.segments.isEmpty }
+            guard let topic = stored.first, stored.count == 1 else {
+                throw .failed(
+                    stored.isEmpty
+                        ? "The bucket has no deleted segment of that topic. Their grace period may have ended."
+                        : "Select one of these topics with --topic-id: \(stored.map(\.label).joined(separator: ", "))."
+                )
+            }
+            // An abandoned upload has a deletion mark too, but is usually not adjacent to the deleted records.
+            let partitions = topic.partitions { _ in true }.map { number, segments in
+                let runs = StoredTopic.runs(of: segments)
+                let longest = runs.max { $0.segments.count < $1.segments.count }
+                print(
+                    runs.filter { $0.offsets != longest?.offsets }.map {
+                        "\(topic.name)-\(number): The offsets \($0.offsets.lowerBound.rawValue) to "
+                            + "\($0.offsets.upperBound.rawValue - 1) are omitted, because they are not adjacent to the "
+                            + "other deleted records."
+                    })
+                return (number: number, segments: longest?.segments ?? [])
+            }
+            let entropy = try host.runtime().entropy
+            let id = TopicID(UUID.random { entropy.next() })
+            let attachment = TopicAttachment(name: name, id: id, partitions: partitions)
+            print(attachment.summary)
+            try await ownership.require()
+            try await requireSuccess(
+                await admin.createTopics(
+                    [NewTopic(name: name, partitionCount: 1, replicationFactor: 1)],
+                    validateOnly: true))
+            guard !isDryRun else { return }
+            for segment in partitions.flatMap(\.segments) {
+                try await SegmentUndeletion(bucket: bucket, entropy: entropy).copy(
+                    segment.listed, toTopic: name, id: id)
+            }
+            try await create([attachment])
+            print([
+                "The topic \(name) has these records with their original offsets, and unlimited retention."
+            ])
+        }
+    }
+}

@@ -1,0 +1,127 @@
+internal import ClientRuntime
+internal import Model
+internal import Platform
+internal import RemoteLogMetadata
+internal import RemoteStorage
+internal import ToolKit
+internal import Wire
+internal import WireMessages
+
+/// The creation of a topic that continues its segments in a bucket (decision 0372). The partitions' leaders index the
+/// segments themselves.
+struct TopicAttachment {
+    /// The distance between the last leader epoch in the bucket and the topic's first epoch. A former owner that is still
+    /// running therefore does not reach the epochs of this cluster's records.
+    private static let epochGap: Int32 = 100_000
+    private static let indexingTimeout = Duration.minutes(10)
+    private static let pollInterval = Duration.milliseconds(200)
+    /// The bucket does not store topic configs. These configs delete no record.
+    private static let configs = [
+        ConfigSetting("remote.storage.enable", "true"), ConfigSetting("cleanup.policy", "delete"),
+        ConfigSetting("retention.ms", "-1"), ConfigSetting("retention.bytes", "-1"),
+        ConfigSetting("local.retention.ms", "86400000"),
+    ]
+
+    let name: Identifier
+    let id: TopicID
+    /// The offsets of each partition that has segments, with the lowest partition first.
+    private(set) var partitions: [(number: Int32, offsets: Range<Offset>)] = []
+    /// One sentence for each range of offsets that lies between two segments.
+    private(set) var gaps: [String] = []
+    private let lastEpoch: LeaderEpoch
+
+    /// - Parameter partitions: The segments of each partition, in ascending order of start offset.
+    init(
+        name: Identifier, id: TopicID,
+        partitions: [(number: Int32, segments: [StoredTopic.Segment])]
+    ) {
+        (self.name, self.id) = (name, id)
+        lastEpoch = partitions.flatMap(\.segments).map(\.metadata.lastEpoch).max() ?? .zero
+        for (number, segments) in partitions {
+            let runs = StoredTopic.runs(of: segments).map(\.offsets)
+            // After an unclean election, the segment with the highest epoch can end below a discarded segment.
+            let newest = segments.map(\.metadata).max {
+                ($0.lastEpoch, $0.endOffset) < ($1.lastEpoch, $1.endOffset)
+            }
+            guard let start = runs.first?.lowerBound, let newest else { continue }
+            self.partitions.append((number, start..<newest.offsets.upperBound))
+            gaps += zip(runs, runs.dropFirst()).map {
+                "\(name)-\(number): The bucket has no intact segment for the offsets "
+                    + "\($0.upperBound.rawValue) to \($1.lowerBound.rawValue - 1)."
+            }
+        }
+    }
+
+    /// One line for each partition that has segments.
+    var summary: [String] {
+        partitions.map {
+            "\(name)-\($0.number): offsets \($0.offsets.lowerBound.rawValue) to \($0.offsets.upperBound.rawValue - 1)"
+        }
+    }
+
+    /// Creates the topic.
+    ///
+    /// - Parameter partitionCount: The minimum number of partitions. The bucket does not show the partitions that have
+    ///   no segment.
+    func create(partitionCount: Int32, replicationFactor: Int16, using admin: Admin)
+        async throws(ToolFailure)
+    {
+        let count = max(Int32(clamping: Int(partitions.last?.number ?? 0) + 1), partitionCount)
+        var request = NewTopic.request(creating: [
+            NewTopic(
+                name: name, partitionCount: count, replicationFactor: replicationFactor,
+                configs: Self.configs)
+        ])
+        let epoch = Int32(clamping: Int(max(lastEpoch.rawValue, 0)) + Int(Self.epochGap))
+        request.topics[0].attachment = (id, LeaderEpoch(epoch))
+        let created = try await mapClientError("The topic \(name) was not created: ") {
+            [request] () throws(ClientError) -> UUID? in
+            let response = try await admin.send(request, to: .controller, versions: 7...7)
+            guard let result = response.message.topics.first else { return nil }
+            try result.errorCode.check(result.errorMessage)
+            return result.topicID
+        }
+        guard created == id.uuid else {
+            throw .failed(
+                "The controller has created \(name) with a new ID, because it cannot attach topics. Delete that "
+                    + "topic, and run the command again when all controllers run this version of Martlet."
+            )
+        }
+    }
+
+    /// Waits until each partition continues after its last segment.
+    func waitUntilReadable(using admin: Admin) async throws(ToolFailure) {
+        let deadline = SystemClock.monotonic() + Self.indexingTimeout
+        var waiting = Dictionary(
+            uniqueKeysWithValues: partitions.map {
+                (TopicPartition(name, $0.number), $0.offsets.upperBound)
+            })
+        var cause = ""
+        while !waiting.isEmpty {
+            guard SystemClock.monotonic() < deadline else {
+                throw .failed(
+                    "The leaders of \(name) have not indexed their segments yet: \(cause) They keep trying. Run "
+                        + "martlet doctor for details.")
+            }
+            guard await pause(for: Self.pollInterval) else { throw .exit(ExitCode.interrupted) }
+            let requested = waiting.keys.sorted().map {
+                (partition: $0, spec: OffsetSpec.earliestLocal)
+            }
+            let listed: [(partition: TopicPartition, result: Result<ListedOffset, ClientError>)]
+            do { listed = try await admin.listOffsets(requested) } catch {
+                cause = error.description
+                continue
+            }
+            for (partition, result) in listed {
+                cause = result.error?.description ?? cause
+                guard let start = result.value?.offset,
+                    let end = waiting.removeValue(forKey: partition),
+                    start < end
+                else { continue }
+                throw .failed(
+                    "\(partition) continues at offset \(start.rawValue) instead of \(end.rawValue). Check that the "
+                        + "brokers use the bucket of --config. Do not produce to this topic.")
+            }
+        }
+    }
+}

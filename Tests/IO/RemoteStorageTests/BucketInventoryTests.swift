@@ -1,0 +1,95 @@
+import Bytes
+import Model
+import Ports
+import RemoteLogMetadata
+import RemoteStorage
+import SimulatedIO
+import TestSupport
+import Testing
+
+@Suite struct BucketInventoryTests {
+    typealias Fixture = RemoteStorageFixture
+
+    private func inventory(of fixture: Fixture) throws -> BucketInventory {
+        let objects = fixture.store.keys.map {
+            ObjectSummary(
+                key: $0, size: Int64(fixture.store[$0]?.count ?? 0), modificationTime: Timestamp(0))
+        }
+        return BucketInventory(objects, keys: try fixture.manager.get().keys)
+    }
+
+    /// Reads the metadata of the only segment with a manager that has no encryption keys.
+    private func metadata(in fixture: Fixture) throws -> RemoteSegmentMetadata {
+        let listed = try #require(try inventory(of: fixture).segments.first)
+        let manager = try fixture.makeManager(["encryption.enabled": "false"])
+        return try fixture.wait { manager.readMetadata(of: listed, completion: $0) }
+    }
+
+    @Test(arguments: Fixture.Variant.allCases)
+    func `the metadata of a segment is rebuilt from the manifest that Aiven's plug-in wrote`(
+        variant: Fixture.Variant
+    ) throws {
+        let fixture = try Fixture(variant)
+        fixture.storeRecordedObjects()
+        fixture.store.onRead = { #expect($0.hasSuffix(".rsm-manifest")) }
+        let segment = try metadata(in: fixture)
+        #expect(
+            segment.offsets == Offset(100)..<Offset(112) && Int(segment.size) == fixture.log.count)
+        #expect(segment.leaderEpochs == [EpochStart(0, at: 100), EpochStart(2, at: 106)])
+        #expect(segment.hasTransactionIndex == variant.isCompressed)
+    }
+
+    @Test(arguments: RemoteObjectKind.allCases)
+    func `a segment with a missing or truncated object is neither indexed nor confirmed`(
+        kind: RemoteObjectKind
+    ) throws {
+        let fixture = try Fixture(.both)
+        fixture.storeRecordedObjects()
+        let (manager, content) = (
+            try fixture.manager.get(), try #require(fixture.store[fixture.key(kind)])
+        )
+        for stored in [content, content[0..<content.count - 1], nil] {
+            fixture.store[fixture.key(kind)] = stored
+            let confirmation = failure {
+                try fixture.wait {
+                    manager.confirmObjects(of: RemoteSegment(name: Fixture.name), completion: $0)
+                }
+            }
+            let isIntact = stored == content
+            #expect(
+                (confirmation == nil) == isIntact
+                    && (failure { try metadata(in: fixture) } == nil) == isIntact)
+        }
+    }
+
+    @Test
+    func `a listing shows deletion marks and foreign objects, and a deletion removes the mark`()
+        throws
+    {
+        let fixture = try Fixture(.plain)
+        let manager = try fixture.manager.get()
+        fixture.storeRecordedObjects()
+        for key in [manager.keys.ownerKey, "plain/notes.deleted"] { fixture.store[key] = [1] }
+        try fixture.wait { manager.markAsDeleted(Fixture.name, completion: $0) }
+        let marked = try inventory(of: fixture)
+        #expect(
+            marked.segments.map(\.isDeleted) == [true]
+                && marked.foreignKeys == ["plain/notes.deleted"])
+        try fixture.wait { manager.delete(RemoteSegment(name: Fixture.name), completion: $0) }
+        #expect(try inventory(of: fixture).segments.isEmpty)
+    }
+
+    @Test(arguments: RemoteObjectKind.allCases)
+    func `an upload fails if the store accepts an object but keeps other bytes`(
+        kind: RemoteObjectKind
+    ) throws {
+        let fixture = try Fixture(.plain)
+        let key = fixture.key(kind)
+        fixture.store.onChange = { [unowned store = fixture.store] changed, content in
+            guard changed == key, var bytes = content?.array else { return }
+            bytes[bytes.count / 2] ^= 1
+            store[key] = SharedBytes(bytes)
+        }
+        #expect(failure { try fixture.upload() } == "corrupt")
+    }
+}

@@ -1,0 +1,237 @@
+"""The protection of a bucket's objects, and the recovery of tiered topics from the bucket alone."""
+
+import glob
+import os
+import pathlib
+import re
+import shutil
+
+from support.clients.raw_client import RawClient
+from support.cluster import PORT_BASE
+from support.connect.databases import eventually
+from support.storage.tiering import (
+    EARLIEST,
+    RECORD_SIZE,
+    TIERED_TOPIC,
+    TIMEOUT,
+    TieredCluster,
+    TieredTestCase,
+    local_segments,
+    objects_in,
+    read_numbers,
+    value,
+)
+
+
+class BucketTestCase(TieredTestCase):
+    """A test with its own bucket and its own broker. Deleted segments stay in the bucket for an hour."""
+
+    def setUp(self):
+        self.bucket = self.new_bucket()
+        self.cluster = self.new_cluster().start(TIMEOUT)
+        self.node = self.cluster.nodes[1]
+        self.data = self.node.properties["log.dirs"]
+
+    def new_cluster(self, **settings):
+        settings = {"remote_log_delete_delay_ms": 3_600_000, **settings}
+        return self.enterContext(TieredCluster(1, f"file://{self.bucket}", **settings))
+
+    def start(self):
+        self.node.start()
+        self.node.wait_ready(TIMEOUT)
+
+    def remove_directories(self, *patterns):
+        self.node.terminate(TIMEOUT)
+        for pattern in patterns:
+            for path in glob.glob(os.path.join(self.data, pattern)):
+                shutil.rmtree(path)
+        self.start()
+
+    def command(self, *arguments, status=0):
+        done = self.cluster.bucket_tool("tiered-storage", *arguments, check=False)
+        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def token(self):
+        return re.findall("token=.*", pathlib.Path(self.bucket, "martlet-cluster-id").read_text())
+
+    def contents(self):
+        return {path: path.stat().st_mtime_ns for path in pathlib.Path(self.bucket).rglob("*") if path.is_file()}
+
+    def wait_for_marks(self, topic, count):
+        eventually(lambda: len(objects_in(self.bucket, topic, "deleted")) == count, f"{count} deletion marks")
+
+
+class Ownership(BucketTestCase):
+    def test_a_copy_of_the_cluster_on_other_addresses_deletes_nothing(self):
+        self.cluster.create_tiered_topic("orders")
+        self.node.kill()
+        self.cluster = self.new_cluster(port_base=PORT_BASE + 10)
+        copy = self.cluster.nodes[1]
+        shutil.copytree(self.data, copy.properties["log.dirs"], dirs_exist_ok=True)
+        before = self.contents()
+        copy.write_config()
+        copy.start()
+        copy.wait_ready(TIMEOUT)
+        self.cluster.alter_topic("orders", "retention.bytes=1000")
+        self.cluster.fill("orders", range(100, 130))
+        self.assert_doctor_reports("remote-upload", "has no broker at this broker's address")
+        self.assert_reads("orders", range(130))
+        self.assertEqual(self.contents(), before)
+
+    def test_outdated_cluster_metadata_deletes_nothing_until_the_cluster_takes_over(self):
+        self.cluster.create_tiered_topic("orders", 30)
+        self.cluster.alter_topic("orders", "remote.storage.enable=false,remote.log.delete.on.disable=true")
+        self.wait_for_marks("orders", 1)
+        metadata, snapshot = os.path.join(self.data, "__cluster_metadata-0"), self.data + ".snapshot"
+        self.node.terminate(TIMEOUT)
+        shutil.copytree(metadata, snapshot)
+        token = self.token()
+        self.start()
+        self.cluster.alter_topic("orders", "remote.storage.enable=true")
+        self.cluster.fill("orders", range(30, 100))
+        self.cluster.wait_until_tiered("orders")
+        eventually(lambda: self.token() != token, "the renewal of the token")
+        self.node.terminate(TIMEOUT)
+        shutil.rmtree(metadata)
+        shutil.copytree(snapshot, metadata)
+        self.start()
+        self.cluster.create_topic("probe", **TIERED_TOPIC)
+        self.cluster.fill("probe", range(30))
+        self.assert_doctor_reports("remote-upload", "has newer cluster metadata")
+        self.assertIn("newer cluster metadata", self.cluster.bucket_tool("sweep", check=False).stderr)
+        self.cluster.alter_topic("orders", "remote.storage.enable=true")
+        self.command("take-over")
+        self.cluster.wait_until_tiered("probe")
+        self.assert_reads("orders", range(26, 100))
+
+
+class Deletions(BucketTestCase):
+    def test_expired_records_can_be_undeleted_until_the_grace_period_ends(self):
+        self.cluster.create_tiered_topic("orders")
+        self.cluster.alter_topic("orders", "retention.bytes=1500000")
+        self.wait_for_marks("orders", 2)
+        self.assert_reads("orders", range(52, 100))
+        self.command("undelete", "--topic", "orders", "--as", "expired")
+        with self.cluster.broker_config("remote.log.delete.delay.ms", 0):
+            eventually(lambda: len(objects_in(self.bucket, "orders")) == 3, "the removal of the objects")
+        self.assert_reads("expired", range(52))
+        self.assertIn("no deleted segment", self.command("undelete", "--topic", "orders", "--as", "late", status=1))
+
+    def test_the_deletion_of_a_topic_continues_after_an_outage_of_the_store_and_a_restart(self):
+        self.cluster.create_tiered_topic("orders", 30, file_delete_delay_ms=0)
+        os.rename(self.bucket, self.bucket + ".away")
+        try:
+            self.cluster.tool("topics", "--delete", "--topic", "orders")
+            self.cluster.kill_and_restart(TIMEOUT)
+        finally:
+            os.rename(self.bucket + ".away", self.bucket)
+        self.wait_for_marks("orders", 1)
+
+    def test_a_segment_whose_object_has_disappeared_is_uploaded_again_before_its_local_copy_is_deleted(self):
+        self.cluster.create_topic("orders", **{**TIERED_TOPIC, "local_retention_bytes": -2})
+        self.cluster.fill("orders", range(100))
+        eventually(lambda: self.cluster.remote_log("orders")["remoteSegments"] == 3, "the uploads")
+        os.remove(objects_in(self.bucket, "orders", "log")[1])
+        self.cluster.alter_topic("orders", "local.retention.bytes=1")
+        self.cluster.wait_until_tiered("orders")
+        self.assert_reads("orders", range(100))
+
+
+class Rebuilding(BucketTestCase):
+    def test_repair_rebuilds_a_lost_index_and_names_the_damaged_objects(self):
+        self.cluster.create_tiered_topic("orders")
+        self.cluster.create_transactional_topic("payments")
+        self.remove_directories("__remote_log_metadata-*")
+        self.assert_doctor_reports("remote-upload", "martlet tiered-storage repair")
+        damaged = objects_in(self.bucket, "orders", "indexes")[1]
+        os.rename(damaged, self.data + ".object")
+        self.assertIn("payments-0: would index 2 segments", self.command("repair", "--dry-run", status=1))
+        output = self.command("repair", status=1)
+        self.assertIn(f"{os.path.relpath(damaged, self.bucket)} is corrupt: it is missing", output)
+        self.assertIn("orders-0: the bucket has no intact segment for the offsets 26 to 51", output)
+        self.assert_reads("payments", range(5))
+        os.rename(self.data + ".object", damaged)
+        self.assertIn("orders-0: indexed 1 segment\n", self.command("repair"))
+        self.cluster.fill("orders", range(100, 140))
+        self.cluster.wait_until_tiered("orders")
+        self.assert_reads("orders", range(140))
+
+    def test_a_leader_that_has_lost_its_log_and_the_index_continues_after_the_segments_in_the_bucket(self):
+        self.cluster.create_tiered_topic("orders")
+        self.remove_directories("__remote_log_metadata-*", "orders-0")
+        self.cluster.fill("orders", range(78, 90))
+        self.assert_reads("orders", range(90))
+
+    def test_a_new_cluster_attaches_the_bucket_read_only_and_then_takes_it_over(self):
+        former = self.cluster
+        former.create_tiered_topic("orders")
+        former.delete_records("orders", 26)
+        self.wait_for_marks("orders", 1)
+        former.create_tiered_topic("damaged")
+        self.node.terminate(TIMEOUT)
+        manifest = pathlib.Path(objects_in(self.bucket, "damaged", "rsm-manifest")[1])
+        manifest.write_text("{")
+        pathlib.Path(self.bucket, "notes.txt").write_text("notes")
+        before = self.contents()
+
+        self.cluster = self.new_cluster(port_base=PORT_BASE + 10).start(TIMEOUT)
+        output = self.command("attach", "--as-owner", status=1)
+        for text in f"{manifest.name} is corrupt", "damaged-0: The bucket has no intact segment", "notes.txt":
+            self.assertIn(text, output)
+        self.assertIn("orders-0: offsets 26 to 77", self.command("attach", "--read-only", "--accept-loss"))
+        self.assert_reads("orders", range(26, 78))
+        self.assertIn(value(52), eventually(lambda: self.cluster.fetch("damaged", 52)[0]["Records"], "records"))
+        self.cluster.fill("orders", range(78, 110))
+        self.cluster.alter_topic("orders", "local.retention.ms=1")
+        self.assert_doctor_reports("remote-upload", "remote.log.storage.read.only")
+        self.assertEqual(self.contents(), before)
+
+        self.command("take-over")
+        eventually(lambda: local_segments(self.cluster.nodes[1], "orders") == [110], "the upload")
+        self.assert_reads("orders", range(26, 110))
+        self.assertEqual(self.cluster.offset("orders", EARLIEST), 26)
+        self.cluster = former
+        self.start()
+        self.assert_doctor_reports("remote-upload", "The cluster .* owns")
+
+
+class ThreeNewBrokers(BucketTestCase):
+    def test_every_replica_of_an_attached_topic_can_lead(self):
+        self.cluster.create_topic("orders", 2, **TIERED_TOPIC)
+        self.cluster.fill("orders", range(60), partition=1)
+        self.cluster.wait_until_tiered("orders", 1)
+        self.node.terminate(TIMEOUT)
+        self.cluster = self.enterContext(TieredCluster(3, f"file://{self.bucket}", port_base=PORT_BASE + 10))
+        self.cluster.start(TIMEOUT)
+        self.command("attach", "--as-owner")
+        self.cluster.fill("orders", range(52, 55), partition=1)
+        self.cluster.nodes[self.cluster.leader("orders", 1)].terminate(TIMEOUT)
+        self.assertEqual(list(read_numbers(self.cluster.client, "orders", 1)), list(range(55)))
+
+
+class ReadAhead(TieredTestCase):
+    def test_a_consumer_of_many_partitions_makes_the_broker_download_each_byte_about_once(self):
+        url = f"file://{self.new_bucket()}"
+        self.cluster = self.enterContext(TieredCluster(1, url, remote_log_reader_cache_bytes=8 << 20)).start(TIMEOUT)
+        partitions = range(12)
+        self.cluster.create_topic("orders", len(partitions), **TIERED_TOPIC)
+        for partition in partitions:
+            self.cluster.fill("orders", range(80), partition=partition)
+        for partition in partitions:
+            self.cluster.wait_until_tiered("orders", partition)
+
+        def bytes_read():
+            return int(pathlib.Path(f"/proc/{self.cluster.nodes[1].process.pid}/io").read_text().split()[1])
+
+        before, delivered = bytes_read(), 0
+        # The consumer stops in the middle of the remote records, so that an excessive read-ahead is wasted.
+        with RawClient(self.cluster.port(1), timeout=TIMEOUT) as client:
+            for offset in range(52):
+                for partition in partitions:
+                    wanted = [{"Partition": partition, "FetchOffset": offset, "PartitionMaxBytes": 1}]
+                    topics = [{"Topic": "orders", "Partitions": wanted}]
+                    response = client.call("Fetch", 12, MaxWaitMs=60_000, MinBytes=1, Topics=topics)
+                    delivered += len(response["Responses"][0]["Partitions"][0]["Records"])
+        self.assertGreater(delivered, 52 * len(partitions) * RECORD_SIZE)
+        self.assertLess(bytes_read() - before, 1.3 * delivered)
