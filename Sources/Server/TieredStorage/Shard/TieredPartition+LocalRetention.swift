@@ -13,8 +13,8 @@ internal import ServerCore
 extension TieredPartition {
     /// The time for which a replica on a full disk waits for that check.
     private static let fullDiskTimeout = Duration.seconds(2)
-    /// The divisor of the local size that one pass frees on a full disk.
-    private static let fullDiskDivisor: Int64 = 4
+    /// The divisor of the local size that one pass frees on a disk that is low on space.
+    private static let lowSpaceDivisor: Int64 = 4
 
     func applyLocalRetention() {
         guard let tiering = settingsForLocalRetention() else { return }
@@ -63,11 +63,11 @@ extension TieredPartition {
     }
 
     /// Returns the end offset of the uploaded segments that exceed the local retention, or nil if there are none. On a
-    /// full disk, the oldest uploaded segments are due regardless of the local retention.
+    /// disk that is low on space, the oldest uploaded segments are due regardless of the local retention.
     private func endOfDueSegments(_ tiering: TieringConfiguration) -> Offset? {
         let (log, uploadedEnd) = (partition.log, remoteLog().uploadedEnd)
         var excess = log.size - (tiering.localRetentionBytes ?? .max)
-        var bytesToFree = partition.directory.isFull ? log.size / Self.fullDiskDivisor : 0
+        var bytesToFree = partition.directory.isLowOnSpace ? log.size / Self.lowSpaceDivisor : 0
         var end: Offset?
         for segment in log.sealedSegments.prefix(while: { $0.offsets.upperBound <= uploadedEnd }) {
             let size = Int64(segment.size)
