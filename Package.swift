@@ -73,12 +73,15 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("LogCompaction", uses: "ProducerState", for: .dataPath),
         module("LogIntegrity", uses: "ProducerState", for: .dataPath),
         module("Groups", uses: "Metadata"),
+        module("Journaling", uses: "Model", for: .dataPath),
         module("Transactions", uses: "Configuration", "InternalRecords"),
         module("Shares", uses: "Configuration", "InternalRecords"),
         module("RemoteLogMetadata", uses: "Configuration", "InternalRecords", "ProducerState"),
     ],
     "Sources/IO": [
-        module("LogDirectories", uses: "Ports", "ProducerState", "TextFormats", for: .dataPath),
+        module(
+            "LogDirectories", uses: "Journaling", "Ports", "ProducerState", "TextFormats",
+            for: .dataPath),
         module(
             "LogStorage", uses: "LogCompaction", "LogDirectories", "LogIntegrity", for: .dataPath),
         module("Platform", uses: "CPlatform", "Ports", for: .innerLoop),
@@ -249,6 +252,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("ControllerTests", uses: "TestSupport"),
         tests("GroupsTests"),
         tests("HealthTests"),
+        tests("JournalingTests"),
         tests("MetadataTests"),
         tests("ProducerStateTests", uses: "TestSupport"),
         tests("RaftTests", uses: "TestSupport", resources: [.embedInCode("Scenarios")]),

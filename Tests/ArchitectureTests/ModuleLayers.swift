@@ -93,7 +93,7 @@ enum ModuleLayers {
         "ProducerState": ModuleSet(modules: ["Records"]),
         "LogCompaction": ModuleSet(modules: ["Records", "Compression", "ProducerState"]),
         "LogIntegrity": ModuleSet(modules: ["Records", "ProducerState"]),
-        "LogDirectories": ModuleSet(modules: ["Records", "ProducerState"]),
+        "LogDirectories": ModuleSet(modules: ["Records", "ProducerState", "Journaling"]),
         "LogStorage": ModuleSet(
             modules: ["Records", "Compression", "ProducerState", "LogCompaction", "LogIntegrity"]),
         "HTTP": ModuleSet(modules: ["Telemetry"]),

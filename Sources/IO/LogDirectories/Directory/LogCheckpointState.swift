@@ -12,6 +12,9 @@ public struct LogCheckpointState: Hashable, Sendable {
     public var cleanedUpTo: Offset
     /// The offset up to which the log is known to have been durable, apart from the checkpoint files and the manifest.
     public var durableEnd = Offset.zero
+    /// Not nil if the journal may have lost records of the log, or has records that do not fit the log. The value is
+    /// the end offset of those records, or zero if that offset is unknown.
+    public var lostEnd: Offset?
     /// True if Apache Kafka may have changed the log since Martlet last opened it. The marker files of an earlier
     /// version are then not converted.
     public var wasUsedByKafka = false

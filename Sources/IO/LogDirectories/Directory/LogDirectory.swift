@@ -6,6 +6,9 @@ public import Ports
 ///
 /// The caller decides when and on which thread to call the methods. All of them may block on disk I/O.
 public final class LogDirectory: Sendable {
+    /// The name of the file in which a broker stores its registration.
+    public static let registrationFileName = ".martlet_registration"
+
     public let path: String
     public let fileSystem: any FileSystem
     private let lock: any DirectoryLock

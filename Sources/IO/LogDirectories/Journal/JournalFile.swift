@@ -1,0 +1,126 @@
+public import Bytes
+public import Journaling
+public import Model
+public import Ports
+
+/// The file `.martlet_journal` of a log directory: a header in a protected block, followed by a ring buffer of groups.
+/// All methods block on disk I/O.
+public struct JournalFile: Sendable {
+    public static let name = ".martlet_journal"
+    /// The end of the registration file's first line while the directory has a journal.
+    public static let registrationSuffix = " journal"
+    private static let version: UInt8 = 0
+
+    let file: any File
+    /// The header in the file, or nil if both of its copies are invalid.
+    private(set) var header: JournalHeader?
+    private var sequence: UInt64 = 0
+
+    /// Opens the journal of `directory`. Returns nil if the file does not exist and `mode` does not create it.
+    ///
+    /// - Throws: `corruptFile` if a later Martlet version has written the journal.
+    init?(in directory: String, _ mode: OpenMode, on fileSystem: any FileSystem)
+        throws(LogError)
+    {
+        let path = PathName.join(directory, Self.name)
+        guard mode == .create || fileSystem.exists(path) else { return nil }
+        let file = try onDisk { () throws(FileError) in try fileSystem.open(path, mode) }
+        self.file = file
+        let bytes = try onDisk { () throws(FileError) in
+            try file.read(at: 0, count: ProtectedBlock.size)
+        }
+        guard let block = ProtectedBlock.decode(bytes) else { return }
+        guard block.payload[0] == Self.version else {
+            throw .corruptFile(
+                path: path,
+                reason:
+                    "a later Martlet version wrote this journal. Run `martlet storage replay-journal` of that "
+                    + "version, and then remove the file")
+        }
+        header = JournalHeader(decoding: block.payload.suffix(from: 1))
+        sequence = block.sequence
+    }
+
+    /// Decodes the header from the first bytes of a journal's file. Returns nil if the header is invalid.
+    public static func header(in bytes: SharedBytes) -> JournalHeader? {
+        ProtectedBlock.decode(bytes).flatMap { JournalHeader(decoding: $0.payload.suffix(from: 1)) }
+    }
+
+    /// Returns true if the registration file of `directory` shows that the previous process used a journal.
+    static func isExpected(in directory: String, on fileSystem: any FileSystem) throws(LogError)
+        -> Bool
+    {
+        let path = PathName.join(directory, LogDirectory.registrationFileName)
+        guard fileSystem.exists(path) else { return false }
+        let start = try onDisk { () throws(FileError) in
+            try fileSystem.open(path, .read).read(at: 0, count: 64)
+        }
+        let line = start.array.prefix { $0 != UInt8(ascii: "\n") }
+        return line.reversed().starts(with: registrationSuffix.utf8.reversed())
+    }
+
+    /// Returns the time of the last write to the journal of `directory`, or nil if the directory has no journal.
+    public static func modificationTime(in directory: String, on fileSystem: any FileSystem)
+        throws(LogError) -> Timestamp?
+    {
+        let path = PathName.join(directory, name)
+        guard fileSystem.exists(path) else { return nil }
+        return try onDisk { () throws(FileError) in try fileSystem.modificationTime(path) }
+    }
+
+    /// Empties the journal of a stopped node, if the journal exists. The entries must have been replayed and synced.
+    public static func releaseAllGroups(
+        in directory: String, salt: UInt32, on fileSystem: any FileSystem
+    ) throws(LogError) {
+        guard var file = try JournalFile(in: directory, .readWrite, on: fileSystem) else { return }
+        let empty = JournalHeader(salt: salt, capacity: 0)
+        _ = try onDisk { () throws(FileError) in try file.reset(to: empty, on: fileSystem) }
+    }
+
+    /// Calls `body` with the entries of each live group, oldest first. Returns true if the journal is damaged.
+    func forEachGroup(_ body: ([JournalEntry]) throws(LogError) -> Void) throws(LogError) -> Bool {
+        guard let header else { return false }
+        var scanner = JournalScanner(header)
+        func read(_ range: Range<Int>) throws(LogError) -> SharedBytes {
+            try onDisk { () throws(FileError) in
+                try file.read(at: Int64(range.lowerBound), count: range.count)
+            }
+        }
+        while let group = try scanner.next(read: read) { try body(group.entries) }
+        return scanner.isDamaged
+    }
+
+    /// Durably replaces the header by the header of an empty journal, and returns the size of the file. The entries of
+    /// the live groups must have been replayed and synced.
+    mutating func reset(to empty: JournalHeader, on fileSystem: any FileSystem)
+        throws(FileError) -> Int
+    {
+        try file.write([nextHeaderBlock(empty)], at: 0)
+        if try file.size() > empty.fileSizeMax {
+            // A crash must not combine the old header with a shortened ring.
+            try sync()
+            try file.truncate(to: Int64(empty.fileSizeMax))
+        }
+        try sync()
+        do throws(FileError) {
+            try fileSystem.syncDirectory(PathName.parent(of: file.path))
+        } catch {
+            throw error.asSyncFailure
+        }
+        return Int(try file.size()) / JournalHeader.blockSize * JournalHeader.blockSize
+    }
+
+    private func sync() throws(FileError) {
+        do throws(FileError) { try file.sync() } catch { throw error.asSyncFailure }
+    }
+
+    /// Returns the first block of the file with a new header.
+    mutating func nextHeaderBlock(_ next: JournalHeader) -> SharedBytes {
+        (header, sequence) = (next, sequence &+ 1)
+        let payload = SharedBytes(joining: [[Self.version], next.encoded])
+        var writer = ByteWriter(capacity: JournalHeader.blockSize)
+        writer.bytes(ProtectedBlock.encode(payload, sequence: sequence))
+        writer.zeros(JournalHeader.blockSize - ProtectedBlock.size)
+        return writer.finish()
+    }
+}

@@ -1,0 +1,135 @@
+internal import Bytes
+public import Journaling
+public import Model
+public import Ports
+
+/// The replay of one log directory's journal, which restores the batches that a power loss has removed from their
+/// segments. It runs before any log is opened, and can be repeated after a crash. All methods block on disk I/O.
+///
+/// The caller must sync `unsyncedPaths`, and handle `unmatchedLogs` and `isDamaged`, before it resets the journal.
+public struct JournalReplay: Sendable {
+    /// Returns the manifest values of the log in a directory, or nil if the directory has no valid manifest.
+    public typealias TargetReader = (_ logPath: String) throws(LogError) -> ReplayTarget?
+
+    /// The entries of one log that replay could not write.
+    public struct UnmatchedLog: Sendable {
+        public enum Cause: Sendable {
+            /// No valid manifest has the entries' log ID. This is normal after Kafka has run, or after a deletion.
+            case noManifest
+            /// The log has an older generation, or other batches at the entries' positions.
+            case conflict
+        }
+
+        /// The log's identity, with the newest generation among its entries.
+        public internal(set) var source: JournalEntry.Source
+        public internal(set) var offsets: Range<Offset>
+        public let cause: Cause
+    }
+
+    /// The number of bytes of entries that replay collects, so that it writes to each segment only a few times.
+    private static let windowBytes = 16 << 20
+
+    public let directory: String
+    private let fileSystem: any FileSystem
+    /// True if the journal has lost entries, so that every log of the directory may lack acknowledged records.
+    public private(set) var isDamaged = false
+    /// The offset after the last replayed batch, by the path of the log.
+    public private(set) var durableEnds: [String: Offset] = [:]
+    /// The logs whose segments lacked replayed batches.
+    public private(set) var restoredLogs: [TopicPartition] = []
+    public private(set) var unmatchedLogs: [UnmatchedLog] = []
+    /// The segments that replay has written, and their directories.
+    public private(set) var unsyncedPaths: [SyncPath] = []
+
+    /// Replays the journal of `directory`.
+    ///
+    /// - Parameters:
+    ///   - directories: All log directories of the node, because an operator may have moved a log.
+    ///   - isDryRun: If true, no file is changed.
+    public init(
+        of directory: String, among directories: [String], isDryRun: Bool = false,
+        on fileSystem: any FileSystem, readTarget: TargetReader
+    ) throws(LogError) {
+        self.directory = directory
+        self.fileSystem = fileSystem
+        let journal = try JournalFile(in: directory, isDryRun ? .read : .readWrite, on: fileSystem)
+        guard let journal, journal.header != nil else {
+            isDamaged = try JournalFile.isExpected(in: directory, on: fileSystem)
+            return
+        }
+        // After a kill -9, the newest group may be only in the page cache, and must not be replayed only once.
+        if !isDryRun { try syncing { () throws(FileError) in try journal.file.sync() } }
+        var locator = LogLocator(in: directory, among: directories, on: fileSystem)
+        var (logs, indexes) = ([LogReplay](), [UUID: Int]())
+        var collectedBytes = 0
+        isDamaged = try journal.forEachGroup { entries throws(LogError) in
+            for entry in entries {
+                if indexes[entry.source.logID] == nil {
+                    indexes[entry.source.logID] = logs.count
+                    logs.append(LogReplay(try locator.locate(entry.source, readTarget)))
+                }
+                logs[indexes[entry.source.logID, default: 0]].add(entry)
+            }
+            collectedBytes += entries.reduce(JournalHeader.blockSize) { $0 + $1.encodedSize }
+            guard collectedBytes >= Self.windowBytes else { return }
+            collectedBytes = 0
+            for index in logs.indices { try logs[index].write(isDryRun: isDryRun, on: fileSystem) }
+        }
+        for index in logs.indices {
+            try logs[index].write(isDryRun: isDryRun, on: fileSystem)
+            record(logs[index])
+        }
+    }
+
+    private mutating func record(_ log: LogReplay) {
+        if let unmatched = log.unmatched { unmatchedLogs.append(unmatched) }
+        if let partition = log.restoredPartition { restoredLogs.append(partition) }
+        guard case .found(let path, _) = log.location, let end = log.end else { return }
+        durableEnds[path] = end
+        unsyncedPaths += log.writtenSegments.map { .file($0) } + [.directory(path)]
+    }
+
+    /// Copies the entries of unmatched logs into the set-aside store, and returns the store's new entries.
+    public func setAside(
+        _ logs: [UnmatchedLog], now: Timestamp, random: () -> UInt64
+    ) throws(LogError) -> [SetAsideEntry] {
+        guard !logs.isEmpty, let journal = try JournalFile(in: directory, .read, on: fileSystem)
+        else { return [] }
+        let store = SetAsideStore(in: directory, on: fileSystem)
+        var (entries, copies) = (
+            [SetAsideEntry](), [JournalEntry.Source: (path: String, size: Int, start: Offset)]()
+        )
+        for log in logs {
+            var entry = SetAsideEntry(
+                .missingFiles, of: log.source.partition, topicID: log.source.topicID,
+                offsets: log.offsets,
+                at: now, uniqueID: random())
+            entry.impact = .possiblyCommitted
+            try onDisk { () throws(FileError) in try store.addWithoutRecords(entry) }
+            let start = log.offsets.lowerBound
+            copies[log.source] = (
+                LogReplay.segmentPath(start, in: store.logPath(of: entry)), 0, start
+            )
+            entries.append(entry)
+        }
+        _ = try journal.forEachGroup { group throws(LogError) in
+            for entry in group {
+                guard let copy = copies[entry.source], entry.offsets.lowerBound >= copy.start else {
+                    continue
+                }
+                try onDisk { () throws(FileError) in
+                    try fileSystem.open(copy.path, .create).write(
+                        [entry.batches], at: Int64(copy.size))
+                }
+                copies[entry.source]?.size += entry.batches.count
+            }
+        }
+        for path in logs.compactMap({ copies[$0.source]?.path }) {
+            try syncing { () throws(FileError) in
+                try fileSystem.sync(.file(path))
+                try fileSystem.syncDirectory(PathName.parent(of: path))
+            }
+        }
+        return entries
+    }
+}

@@ -1,0 +1,70 @@
+internal import Journaling
+internal import Model
+internal import Ports
+
+/// The search for the log that a journal entry belongs to. The log may have been renamed for a deletion, moved into the
+/// set-aside store, restored under another name, or moved to another log directory by an operator.
+struct LogLocator {
+    enum Location {
+        case found(path: String, ReplayTarget)
+        /// The log is gone, and a newer log of the same partition has a valid manifest.
+        case replaced
+        case unknown
+    }
+
+    private let fileSystem: any FileSystem
+    /// The log directories in the order in which they are searched.
+    private let directories: [String]
+    /// The logs of the node with a valid manifest, once an entry has needed the full search.
+    private var allLogs: [UUID: (path: String, target: ReplayTarget)]?
+
+    init(in directory: String, among others: [String], on fileSystem: any FileSystem) {
+        self.fileSystem = fileSystem
+        directories = [directory] + others.filter { $0 != directory }
+    }
+
+    mutating func locate(
+        _ source: JournalEntry.Source, _ readTarget: JournalReplay.TargetReader
+    ) throws(LogError) -> Location {
+        var (hasOtherLog, hasLogWithoutManifest) = (false, false)
+        for directory in directories {
+            let path = PathName.join(directory, source.partition.description)
+            guard fileSystem.exists(path) else { continue }
+            guard let target = try readTarget(path) else {
+                hasLogWithoutManifest = true
+                continue
+            }
+            if target.logID == source.logID { return .found(path: path, target) }
+            hasOtherLog = true
+        }
+        if allLogs == nil { allLogs = try readAllLogs(readTarget) }
+        if let log = allLogs?[source.logID] { return .found(path: log.path, log.target) }
+        return hasOtherLog && !hasLogWithoutManifest ? .replaced : .unknown
+    }
+
+    private func readAllLogs(
+        _ readTarget: JournalReplay.TargetReader
+    ) throws(LogError) -> [UUID: (path: String, target: ReplayTarget)] {
+        var logs: [UUID: (path: String, target: ReplayTarget)] = [:]
+        for directory in directories {
+            let paths = try onDisk { () throws(FileError) in
+                try fileSystem.list(directory).filter { $0.isDirectory && Self.mayBeLog($0.name) }
+                    .map { PathName.join(directory, $0.name) }
+                    + SetAsideStore(in: directory, on: fileSystem).entries().map(\.logPath)
+            }
+            for path in paths {
+                guard let target = try readTarget(path), logs[target.logID] == nil else { continue }
+                logs[target.logID] = (path, target)
+            }
+        }
+        return logs
+    }
+
+    /// Returns false for a directory such as `lost+found`, which the broker may not be permitted to read.
+    private static func mayBeLog(_ name: String) -> Bool {
+        switch LogDirectoryName(name) {
+        case .log, .deleted, .stray, .future: true
+        case .metadata, .other: false
+        }
+    }
+}

@@ -1,0 +1,114 @@
+internal import Bytes
+internal import Journaling
+internal import Model
+internal import Ports
+internal import Records
+
+/// The replay of the journal entries of one log.
+struct LogReplay {
+    let location: LogLocator.Location
+    /// The entries that wait to be written, without their synced bytes.
+    private var pending: [JournalEntry] = []
+    /// The offset after the last written batch.
+    private(set) var end: Offset?
+    private(set) var writtenSegments: [String] = []
+    /// The log's partition, if a segment lacked batches of the journal.
+    private(set) var restoredPartition: TopicPartition?
+    private(set) var unmatched: JournalReplay.UnmatchedLog?
+
+    init(_ location: LogLocator.Location) { self.location = location }
+
+    static func segmentPath(_ baseOffset: Offset, in logPath: String) -> String {
+        PathName.join(logPath, PathName.padded(baseOffset.rawValue, width: 20) + ".log")
+    }
+
+    mutating func add(_ entry: JournalEntry) {
+        switch location {
+        case .replaced: break
+        case .unknown: addUnmatched(entry, .noManifest)
+        case .found(_, let target):
+            switch target.action(for: entry) {
+            case .ignore: break
+            case .setAside: addUnmatched(entry, .conflict)
+            case .write(let syncedBytes):
+                guard unmatched == nil else { return addUnmatched(entry, .conflict) }
+                var rest = entry
+                (rest.position, rest.batches) = (
+                    entry.position + syncedBytes, entry.batches.suffix(from: syncedBytes)
+                )
+                pending.append(rest)
+            }
+        }
+    }
+
+    /// Adds an entry to the unmatched entries. Only the newest generation counts, because a truncation has cancelled
+    /// the entries of earlier generations.
+    private mutating func addUnmatched(
+        _ entry: JournalEntry, _ cause: JournalReplay.UnmatchedLog.Cause
+    ) {
+        guard let earlier = unmatched, earlier.source.generation >= entry.source.generation else {
+            unmatched = JournalReplay.UnmatchedLog(
+                source: entry.source, offsets: entry.offsets, cause: cause)
+            return
+        }
+        guard earlier.source == entry.source else { return }
+        let start = min(earlier.offsets.lowerBound, entry.offsets.lowerBound)
+        unmatched?.offsets = start..<max(earlier.offsets.upperBound, entry.offsets.upperBound)
+    }
+
+    /// Writes the pending entries, with one write for each run of adjacent entries.
+    mutating func write(isDryRun: Bool, on fileSystem: any FileSystem) throws(LogError) {
+        guard case .found(let logPath, _) = location else { return }
+        var rest = pending[...]
+        pending = []
+        while let first = rest.first {
+            let count =
+                zip(rest, rest.dropFirst())
+                .prefix { $0.segment == $1.segment && $0.endPosition == $1.position }.count + 1
+            let run = rest.prefix(count)
+            let path = Self.segmentPath(first.segment, in: logPath)
+            let batches = SharedBytes(joining: run.map(\.batches))
+            let present = try onDisk { () throws(FileError) in
+                guard fileSystem.exists(path) else { return SharedBytes.empty }
+                return try fileSystem.open(path, .read).read(
+                    at: Int64(first.position), count: batches.count)
+            }
+            guard present == batches || !Self.hasOtherBatch(present, than: batches) else {
+                for entry in rest { addUnmatched(entry, .conflict) }
+                return
+            }
+            if present != batches { restoredPartition = first.source.partition }
+            if !isDryRun {
+                try onDisk { () throws(FileError) in
+                    try fileSystem.open(path, .create).write([batches], at: Int64(first.position))
+                }
+                if writtenSegments.last != path { writtenSegments.append(path) }
+            }
+            end = run.last?.offsets.upperBound
+            rest = rest.dropFirst(count)
+        }
+    }
+
+    /// Returns true if `present` has a valid batch with other records where a batch of `batches` starts. A power loss
+    /// cannot cause that, so the log has continued without these entries.
+    private static func hasOtherBatch(_ present: SharedBytes, than batches: SharedBytes) -> Bool {
+        var position = 0
+        while position < present.count, let expected = validBatch(in: batches, at: position) {
+            if let found = validBatch(in: present, at: position), found.crc != expected.crc {
+                return true
+            }
+            position += expected.sizeInBytes
+        }
+        return false
+    }
+
+    private static func validBatch(in bytes: SharedBytes, at position: Int) -> RecordBatchView? {
+        do throws(RecordBatchError) {
+            let batch = try RecordBatchView(bytes, at: position)
+            return batch.isCRCValid() ? batch : nil
+        } catch {
+            // The bytes are torn or missing, which is what replay repairs.
+            return nil
+        }
+    }
+}

@@ -1,0 +1,274 @@
+public import Bytes
+public import Model
+
+/// The state machine of one log directory's journal. It collects commits into groups, places the groups in the ring,
+/// and starts the rounds that release them (decision 0346).
+///
+/// One write, with its sync, is in flight at a time. Commits complete in the order in which they were submitted.
+///
+///     header.firstLive ≤ the end of a round ≤ syncedEnd ≤ the end of the write in flight ≤ firstLive + capacity
+public struct JournalState: Sendable {
+    /// A log's commit is journaled only if it has fewer bytes. A larger commit is not worth writing twice.
+    public static let commitBytesLimit = 64 << 10
+    /// The limit on the bytes of the commits that wait for their group.
+    static let waitingBytesMax = 16 << 20
+    /// The number of bytes by which the file grows during the first pass over the ring. Only a sync after the file has
+    /// grown writes file metadata.
+    static let growthBytes = 1 << 20
+    /// The age of the oldest live group at which a round starts.
+    static let roundInterval = Duration.seconds(15)
+    /// The delay before the next round if a round has released nothing, because the disk was full.
+    static let roundRetryBackoff = Duration.seconds(1)
+    /// A sync that takes this long indicates that the disk limits its writes per second.
+    static let slowSync = Duration.milliseconds(10)
+    /// The shortest interval between two syncs during the `spacingDuration` after a slow sync (decision 0345).
+    static let syncSpacing = Duration.milliseconds(2)
+    static let spacingDuration = Duration.seconds(5)
+
+    /// The writes that precede one sync of the journal's file.
+    public struct Write: Hashable, Sendable {
+        /// The new header, if a round has finished.
+        public var header: JournalHeader?
+        /// The byte range by which the file must first be extended with zeros. It is usually empty.
+        public var growth: Range<Int> = 0..<0
+        /// The position of the group.
+        public var position: Int
+        /// The commits of the group. If the list is empty, no group is written.
+        public var commits: [SharedBytes] = []
+    }
+
+    public enum Effect: Hashable, Sendable {
+        /// Write and sync the file, and then call `writeSynced`, `writeFoundNoSpace` or `close`.
+        case write(Write)
+        /// Complete the oldest `count` commits. If they are not durable, their logs must sync their segments.
+        case complete(count: Int, isDurable: Bool)
+        /// Call `wake` at this time.
+        case wake(at: Instant)
+        /// Flush every log that has submitted a commit, and then call `roundFinished`.
+        case flushLogs
+        /// The request of `drain` has finished. If `isEmpty` is true, the journal has no live group.
+        case drained(isEmpty: Bool)
+    }
+
+    /// The progress of a round: `idle` → `flushing` → `flushed` → `releasing` → `idle`. A full disk leads back to
+    /// `idle`.
+    private enum Round: Hashable {
+        case idle
+        /// The logs are being flushed. Each `end` is the position up to which the round releases groups.
+        case flushing(end: Int)
+        /// The next write carries the new header.
+        case flushed(end: Int)
+        /// The write in flight carries the new header.
+        case releasing(end: Int)
+    }
+
+    private struct WriteInFlight {
+        let began: Instant
+        let commitCount: Int
+        /// The position after the group.
+        let end: Int
+        let fileSize: Int
+    }
+
+    /// The header that is on disk.
+    public private(set) var header: JournalHeader
+    private var fileSize: Int
+    /// The position after the newest synced group.
+    private var syncedEnd: Int
+    private var waiting: [SharedBytes] = []
+    /// The ring space that the waiting commits would need if each of them became a group.
+    private var reservedBytes = 0
+    private var inFlight: WriteInFlight?
+    private var earliestWrite = Instant.zero
+    private var spacedUntil = Instant.zero
+    private var round = Round.idle
+    /// The time at which the next round starts, or nil if no group needs another round.
+    private var roundDue: Instant?
+    private var earliestRound = Instant.zero
+    /// The times of the `wake` effects that are pending.
+    private var wakeTimes: [Instant] = []
+    private var isDraining = false
+    public private(set) var isClosed = false
+
+    /// Creates the state of an empty journal whose header has been synced.
+    public init(header: JournalHeader, fileSize: Int) {
+        precondition(header.capacity > 0, "a disabled journal has no state")
+        self.header = header
+        self.fileSize = fileSize
+        syncedEnd = header.firstLive
+    }
+
+    // MARK: Queries
+
+    /// The bytes of the ring that synced groups occupy until they are released.
+    public var liveBytes: Int { syncedEnd - header.firstLive }
+
+    /// The largest commit in bytes that `submit` accepts. Such a commit fills a group.
+    public var commitBytesMax: Int {
+        let block = JournalHeader.blockSize
+        return min(JournalGroup.sizeMax, header.capacity / 4 / block * block)
+            - JournalGroup.headerSize
+    }
+
+    /// The pace at which the logs must be flushed so that the ring does not fill.
+    public var pace: FlushPace {
+        if isDraining || usedBytes >= header.capacity / 4 * 3 { return .immediate }
+        return usedBytes >= header.capacity / 2 ? .prompt : .relaxed
+    }
+
+    /// Returns true if `submit` accepts a commit of `count` bytes.
+    func hasRoom(for count: Int) -> Bool {
+        let size = JournalGroup.size(entryBytes: count)
+        return !isClosed && !isDraining && count <= commitBytesMax
+            && reservedBytes + size <= Self.waitingBytesMax && usedBytes + size <= header.capacity
+    }
+
+    private var usedBytes: Int { (inFlight?.end ?? syncedEnd) - header.firstLive + reservedBytes }
+
+    // MARK: Events
+
+    /// Queues a commit, which consists of encoded entries. Returns nil if the journal has no room. The logs must then
+    /// sync their segments, so that no producer waits for space in the journal.
+    public mutating func submit(_ commit: SharedBytes, now: Instant) -> [Effect]? {
+        precondition(!commit.isEmpty, "a commit must have an entry")
+        guard hasRoom(for: commit.count) else { return nil }
+        waiting.append(commit)
+        reservedBytes += JournalGroup.size(entryBytes: commit.count)
+        return advance(now)
+    }
+
+    public mutating func writeSynced(now: Instant) -> [Effect] {
+        guard let write = inFlight else { return [] }
+        (inFlight, syncedEnd, fileSize) = (nil, write.end, write.fileSize)
+        if case .releasing(let end) = round { (header.firstLive, round) = (end, .idle) }
+        if now - write.began >= Self.slowSync { spacedUntil = now + Self.spacingDuration }
+        if now < spacedUntil { earliestWrite = write.began + Self.syncSpacing }
+        guard write.commitCount > 0 else { return advance(now) }
+        roundDue = roundDue ?? now + Self.roundInterval
+        return [.complete(count: write.commitCount, isDurable: true)] + advance(now)
+    }
+
+    /// Handles a write that failed because the disk is full. The next group takes the position of the failed group.
+    public mutating func writeFoundNoSpace(now: Instant) -> [Effect] {
+        guard let write = inFlight else { return [] }
+        inFlight = nil
+        var effects =
+            write.commitCount > 0
+            ? [Effect.complete(count: write.commitCount, isDurable: false)] : []
+        if case .releasing = round { effects += roundFailed(now) }
+        return effects + advance(now)
+    }
+
+    /// Handles the end of a `flushLogs` effect.
+    ///
+    /// - Parameter isFlushed: False if a log could not be flushed. The round then releases nothing.
+    public mutating func roundFinished(isFlushed: Bool, now: Instant) -> [Effect] {
+        guard case .flushing(let end) = round else { return [] }
+        guard isFlushed else { return roundFailed(now) + advance(now) }
+        round = .flushed(end: end)
+        return advance(now)
+    }
+
+    /// Starts a round without the usual delay, if the journal has live groups.
+    public mutating func requestRound(now: Instant) -> [Effect] {
+        roundDue = roundDue.map { min($0, now) }
+        return advance(now)
+    }
+
+    /// Rejects further commits, and releases all groups as fast as possible. Ends with one `drained` effect.
+    public mutating func drain(now: Instant) -> [Effect] {
+        guard !isClosed else { return [.drained(isEmpty: false)] }
+        (isDraining, earliestRound) = (true, .zero)
+        return advance(now)
+    }
+
+    /// Handles the timer of a `wake` effect.
+    public mutating func wake(at time: Instant, now: Instant) -> [Effect] {
+        wakeTimes.removeAll { $0 == time }
+        return advance(max(time, now))
+    }
+
+    /// Stops the journal after its log directory has failed. No commit becomes durable, and no group is released.
+    public mutating func close() -> [Effect] {
+        guard !isClosed else { return [] }
+        let count = waiting.count + (inFlight?.commitCount ?? 0)
+        (isClosed, inFlight, waiting, reservedBytes, round) = (true, nil, [], 0, .idle)
+        return (count > 0 ? [.complete(count: count, isDurable: false)] : [])
+            + (isDraining ? [.drained(isEmpty: false)] : [])
+    }
+
+    // MARK: Decisions
+
+    private mutating func advance(_ now: Instant) -> [Effect] {
+        guard !isClosed else { return [] }
+        var effects: [Effect] = []
+        startWriteIfDue(now, &effects)
+        startRoundIfDue(now, &effects)
+        if isDraining, usedBytes == 0, inFlight == nil {
+            isClosed = true
+            effects.append(.drained(isEmpty: true))
+        }
+        return effects
+    }
+
+    private mutating func startWriteIfDue(_ now: Instant, _ effects: inout [Effect]) {
+        guard inFlight == nil else { return }
+        var write = Write(position: syncedEnd)
+        if case .flushed(let end) = round {
+            write.header = header
+            write.header?.firstLive = end
+            round = .releasing(end: end)
+        } else if waiting.isEmpty {
+            return
+        } else if now < earliestWrite {
+            return requestWake(at: earliestWrite, &effects)
+        }
+        write.commits = takeGroup()
+        var end = syncedEnd
+        if !write.commits.isEmpty {
+            end += JournalGroup.size(entryBytes: write.commits.reduce(0) { $0 + $1.count })
+        }
+        if min(header.fileSizeMax, JournalHeader.blockSize + end) > fileSize {
+            let step = Self.growthBytes
+            let grown = JournalHeader.blockSize + (end + step - 1) / step * step
+            write.growth = fileSize..<min(header.fileSizeMax, grown)
+        }
+        inFlight = WriteInFlight(
+            began: now, commitCount: write.commits.count, end: end,
+            fileSize: fileSize + write.growth.count)
+        effects.append(.write(write))
+    }
+
+    /// Removes and returns the oldest waiting commits that fit in one group.
+    private mutating func takeGroup() -> [SharedBytes] {
+        var (count, bytes) = (0, 0)
+        while count < waiting.count, bytes + waiting[count].count <= commitBytesMax {
+            bytes += waiting[count].count
+            reservedBytes -= JournalGroup.size(entryBytes: waiting[count].count)
+            count += 1
+        }
+        defer { waiting.removeFirst(count) }
+        return Array(waiting[..<count])
+    }
+
+    private mutating func startRoundIfDue(_ now: Instant, _ effects: inout [Effect]) {
+        guard round == .idle, let due = roundDue else { return }
+        let start = max(earliestRound, pace == .relaxed ? due : now)
+        guard start <= now else { return requestWake(at: start, &effects) }
+        (round, roundDue) = (.flushing(end: syncedEnd), nil)
+        effects.append(.flushLogs)
+    }
+
+    private mutating func roundFailed(_ now: Instant) -> [Effect] {
+        guard !isDraining else { return close() }
+        earliestRound = now + Self.roundRetryBackoff
+        (round, roundDue) = (.idle, earliestRound)
+        return []
+    }
+
+    private mutating func requestWake(at time: Instant, _ effects: inout [Effect]) {
+        guard !wakeTimes.contains(time) else { return }
+        wakeTimes.append(time)
+        effects.append(.wake(at: time))
+    }
+}

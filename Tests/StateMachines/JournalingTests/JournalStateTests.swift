@@ -1,0 +1,222 @@
+import Bytes
+import Model
+import Testing
+
+@testable import Journaling
+
+@Suite("JournalState")
+struct JournalStateTests {
+    private static let commit = JournalEntry.sample().encoded
+    private let start = Instant.zero + .seconds(100)
+
+    private func makeState(capacity: Int = JournalHeader.capacityMin) -> JournalState {
+        JournalState(
+            header: JournalHeader(salt: 77, capacity: capacity), fileSize: JournalHeader.blockSize)
+    }
+
+    private func write(in effects: [JournalState.Effect]?) -> JournalState.Write? {
+        for case .write(let write) in effects ?? [] { return write }
+        return nil
+    }
+
+    @Test func `commits that arrive during a sync share the next sync`() {
+        var state = makeState()
+        #expect(write(in: state.submit(Self.commit, now: start))?.commits.count == 1)
+        for _ in 0..<3 { _ = state.submit(Self.commit, now: start) }
+        let effects = state.writeSynced(now: start)
+        #expect(effects.first == .complete(count: 1, isDurable: true))
+        #expect(write(in: effects).map { [$0.position, $0.commits.count] } == [4_096, 3])
+    }
+
+    @Test func `the file grows in steps and only during the first pass over the ring`() {
+        var state = makeState(capacity: 3 << 19)
+        var growths: [Range<Int>] = []
+        for _ in 0..<1_000 {
+            growths += write(in: state.submit(Self.commit, now: start)).map { [$0.growth] } ?? []
+            guard state.writeSynced(now: start).contains(.flushLogs) else { continue }
+            _ = state.roundFinished(isFlushed: true, now: start)
+            _ = state.writeSynced(now: start)
+        }
+        let ends = growths.filter { !$0.isEmpty }.map { $0.upperBound - JournalHeader.blockSize }
+        #expect(ends == [1 << 20, 3 << 19])
+    }
+
+    @Test func `syncs are spaced only for a while after a slow sync`() {
+        var state = makeState(capacity: 1 << 20)
+        /// Returns true if a commit directly after a fast sync at `time` must wait.
+        func isDelayed(at time: Instant) -> Bool {
+            _ = state.submit(Self.commit, now: time)
+            _ = state.writeSynced(now: time)
+            let wakeTime = time + JournalState.syncSpacing
+            let isDelayed = state.submit(Self.commit, now: time) == [.wake(at: wakeTime)]
+            if isDelayed { #expect(write(in: state.wake(at: wakeTime, now: wakeTime)) != nil) }
+            _ = state.writeSynced(now: wakeTime)
+            return isDelayed
+        }
+        let before = isDelayed(at: start)
+        _ = state.submit(Self.commit, now: start + .seconds(1))
+        _ = state.writeSynced(now: start + .seconds(1) + JournalState.slowSync)
+        let delays = [
+            before, isDelayed(at: start + .seconds(2)), isDelayed(at: start + .seconds(7)),
+        ]
+        #expect(delays == [false, true, false])
+    }
+
+    @Test func `a round starts after the interval and releases groups with a synced header`() {
+        var state = makeState()
+        _ = state.submit(Self.commit, now: start)
+        let due = start + JournalState.roundInterval
+        #expect(state.writeSynced(now: start).last == .wake(at: due))
+        #expect(state.wake(at: due, now: due) == [.flushLogs])
+        _ = state.submit(Self.commit, now: due)
+        _ = state.writeSynced(now: due)
+        #expect(
+            write(in: state.roundFinished(isFlushed: true, now: due))?.header?.firstLive == 4_096)
+        let liveBeforeSync = state.liveBytes
+        _ = state.writeSynced(now: due)
+        #expect([liveBeforeSync, state.liveBytes] == [8_192, 4_096])
+    }
+
+    @Test func `a full ring rejects commits and raises the pace of its round`() {
+        var state = makeState()
+        var paces: [FlushPace] = []
+        while state.submit(Self.commit, now: start) != nil {
+            _ = state.writeSynced(now: start)
+            paces.append(state.pace)
+        }
+        let counts = [FlushPace.relaxed, .prompt, .immediate].map { pace in
+            paces.count { $0 == pace }
+        }
+        #expect(counts == [7, 4, 5])
+        #expect(!state.hasRoom(for: 1))
+    }
+
+    @Test func `the journal rejects commits beyond the limit on waiting bytes`() {
+        var state = makeState(capacity: 256 << 20)
+        let commit = SharedBytes([UInt8](repeating: 1, count: state.commitBytesMax))
+        var count = 0
+        while state.submit(commit, now: start) != nil { count += 1 }
+        #expect(count == 1 + JournalState.waitingBytesMax / JournalGroup.sizeMax)
+    }
+
+    @Test func `closing fails the pending commits and a pending drain`() {
+        var state = makeState()
+        for _ in 0..<2 { _ = state.submit(Self.commit, now: start) }
+        _ = state.drain(now: start)
+        #expect(state.close() == [.complete(count: 2, isDurable: false), .drained(isEmpty: false)])
+        #expect(state.writeSynced(now: start).isEmpty)
+    }
+
+    @Test func `a relaxed pass over any number of logs pauses for a limited time`() {
+        for (logs, loops) in [(6, 1), (1_000, 2), (10_000, 2), (200_000, 64)] {
+            let (pace, share) = (FlushPace.relaxed, max(1, logs / loops))
+            let pause = pace.pause(after: .zero, logCount: share, loopCount: loops)
+            let total = pause * (share / pace.batchSize(loopCount: loops))
+            #expect(pause > .zero && total <= FlushPace.passDuration, "\(logs) logs")
+        }
+    }
+
+    @Test(arguments: 0..<20 as Range<UInt64>)
+    func `a power loss keeps every durable commit in the journal or in a flushed log`(seed: UInt64)
+    {
+        var model = JournalModel(seed: seed)
+        for _ in 0..<400 { model.step() }
+        model.drain()
+        #expect(model.violations == [])
+        #expect(model.state.header.firstLive > model.state.header.capacity, "the ring must wrap")
+    }
+}
+
+/// A driver that executes the effects of a `JournalState` in a random order, and checks the file after each write.
+private struct JournalModel {
+    var state: JournalState
+    private(set) var violations: [String] = []
+    private var random: PRNG
+    private var now = Instant.zero
+    private var image = JournalImage()
+    private var write: JournalState.Write?
+    private var timers: [Instant] = []
+    private var nextCommit: Int64 = 0
+    private var pending: [Int64] = []
+    private var durable: [Int64] = []
+    /// The commits below this number were submitted before the running round began.
+    private var roundEnd: Int64?
+    private var flushedEnd: Int64 = 0
+    private var isDrained: Bool?
+
+    init(seed: UInt64) {
+        random = PRNG(seed: seed)
+        state = JournalState(header: image.header, fileSize: image.bytes.count)
+    }
+
+    mutating func step(hasFaults: Bool = true) {
+        now = now + .milliseconds(random.nextInt(4) == 0 ? random.nextInt(2_000) : 0)
+        switch random.nextInt(6) {
+        case 0, 1:
+            let entry = JournalEntry.sample(offset: nextCommit, size: 1 + random.nextInt(7_000))
+            guard let effects = state.submit(entry.encoded, now: now) else { return }
+            pending.append(nextCommit)
+            nextCommit += 1
+            perform(effects)
+        case 2, 3: finishWrite(findsNoSpace: hasFaults && random.nextInt(10) == 0)
+        case 4:
+            guard let end = roundEnd else { return }
+            let isFlushed = !hasFaults || random.nextInt(10) > 0
+            (roundEnd, flushedEnd) = (nil, isFlushed ? end : flushedEnd)
+            perform(state.roundFinished(isFlushed: isFlushed, now: now))
+        default:
+            let due = timers.filter { $0 <= now }
+            timers.removeAll { $0 <= now }
+            for time in due { perform(state.wake(at: time, now: now)) }
+        }
+    }
+
+    mutating func drain() {
+        perform(state.drain(now: now))
+        for _ in 0..<500 where isDrained == nil { step(hasFaults: false) }
+        if isDrained != true || !pending.isEmpty || durable.contains(where: { $0 >= flushedEnd }) {
+            violations.append("the journal was not drained")
+        }
+    }
+
+    private mutating func finishWrite(findsNoSpace: Bool) {
+        guard let write else { return }
+        self.write = nil
+        var torn = image
+        if !write.commits.isEmpty {
+            torn.write(write.commits, at: write.position) { random.nextInt(2) == 0 }
+        }
+        if let header = write.header, random.nextInt(2) == 0 { torn.header = header }
+        check(torn)
+        guard !findsNoSpace else { return perform(state.writeFoundNoSpace(now: now)) }
+        if !write.commits.isEmpty { image.write(write.commits, at: write.position) }
+        image.header = write.header ?? image.header
+        perform(state.writeSynced(now: now))
+        check(image)
+    }
+
+    private mutating func check(_ image: JournalImage) {
+        let (found, isDamaged) = image.scan()
+        if isDamaged { violations.append("an undamaged journal counts as damaged") }
+        if found != found.sorted() { violations.append("a stale group was replayed: \(found)") }
+        for commit in durable where commit >= flushedEnd && !found.contains(commit) {
+            violations.append("commit \(commit) is lost")
+        }
+    }
+
+    private mutating func perform(_ effects: [JournalState.Effect]) {
+        for effect in effects {
+            switch effect {
+            case .write(let next):
+                if write != nil { violations.append("two writes are in flight") }
+                write = next
+            case .complete(let count, let isDurable):
+                if isDurable { durable += pending.prefix(count) }
+                pending.removeFirst(count)
+            case .wake(let time): timers.append(time)
+            case .flushLogs: roundEnd = nextCommit
+            case .drained(let isEmpty): isDrained = isEmpty
+            }
+        }
+    }
+}
