@@ -198,9 +198,15 @@ public protocol Flusher: AnyObject, Sendable {
     /// The start time of the oldest running fsync, or of the other work that the queued fsyncs wait for. Nil if no
     /// fsync is pending. Thread-safe.
     var busySince: Instant? { get }
+
+    /// Changes the number of dirty files that the journal protects and that a later round will sync. The flusher avoids
+    /// syncing the whole file system while there are many such files. Thread-safe.
+    func addDeferredFiles(_ count: Int)
 }
 
 extension Flusher {
+    public func addDeferredFiles(_ count: Int) {}
+
     /// Syncs the data of `files` without syncing their directories, whose entries must already be durable.
     public func sync(
         _ files: [any File], on loop: any EventLoop,

@@ -8,6 +8,15 @@ extension MetricCatalog {
     public static let flushedFiles = MetricDefinition(
         "martlet_flush_files", .summary(scale: 1),
         "Files made durable by one group commit.")
+    public static let journaledCommits = MetricDefinition(
+        "martlet_journal_commits_total", .counter,
+        "Commits of a partition that the journal made durable.")
+    public static let journalRejections = MetricDefinition(
+        "martlet_journal_rejected_commits_total", .counter,
+        "Small commits that synced their segments because the journal or the disk was full.")
+    public static let journalLiveBytes = MetricDefinition(
+        "martlet_journal_live_bytes", .gauge, labels: ["directory"],
+        "Bytes of a log directory's journal whose segments have not been synced yet.")
 
     public static let directoryFreeBytes = MetricDefinition(
         "martlet_log_directory_free_bytes", .gauge, labels: ["directory"],
@@ -92,7 +101,7 @@ extension MetricCatalog {
         logSize, flushes, flushedFiles, fullDirectories, stalledDirectories, offlineDirectories,
         cordonedDirectories, directoryFreeBytes, directoryTotalBytes,
         directoryFreeInodes, directoryTotalInodes,
-        remainingLogs, remainingSegments,
+        remainingLogs, remainingSegments, journaledCommits, journalRejections, journalLiveBytes,
         maxDirtyPercent, uncleanablePartitions, maxCompactionDelay, cleanerRecopyPercent,
         maxCleanTime, cleanings, cleanerBytes,
         scrubbedBytes, repairedSegments, corruptSegments, differingSegments,

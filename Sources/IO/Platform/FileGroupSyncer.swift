@@ -1,6 +1,7 @@
 internal import CPlatform
 internal import Glibc
 internal import Ports
+internal import Synchronization
 
 /// The strategy for syncing a group of files: individually, or with one `syncfs`. Several threads may sync small groups
 /// concurrently.
@@ -13,6 +14,8 @@ final class FileGroupSyncer: Sendable {
     /// reports no write errors. Files are then synced individually.
     private let root: (descriptor: Int32, device: UInt64)?
     private let threads: WorkerPool
+    /// The number of dirty files that need no sync yet, because the journal has their data.
+    let deferredFiles = Atomic(0)
 
     /// True if this syncer may use `syncfs` for a large group.
     var canUseSyncfs: Bool { root != nil }
@@ -91,7 +94,9 @@ final class FileGroupSyncer: Sendable {
     ) -> (files: [FileError?], paths: [FileError?]) {
         guard let root,
             Self.shouldUseSyncfs(
-                count: files.count + paths.count, dirtyBytes: martlet_dirty_bytes)
+                count: files.count + paths.count,
+                deferredCount: deferredFiles.load(ordering: .relaxed),
+                dirtyBytes: martlet_dirty_bytes)
         else { return syncEach(files, paths) }
         let result = Int64(martlet_syncfs(root.descriptor))
         let ofFiles = files.map { file in
@@ -132,9 +137,12 @@ final class FileGroupSyncer: Sendable {
     /// Whether to use `syncfs` for a group of `count` files and directories. It needs only one journal commit, but it
     /// also writes all other dirty data, which can take seconds if another process writes heavily.
     ///
-    /// - Parameter dirtyBytes: Returns the number of dirty bytes in the page cache, or a negative value if unknown.
-    static func shouldUseSyncfs(count: Int, dirtyBytes: () -> Int64) -> Bool {
-        count > FlushQueue.maxConcurrentSyncs
+    /// - Parameters:
+    ///   - deferredCount: The number of other dirty files. Each of them would cost `syncfs` a write.
+    ///   - dirtyBytes: Returns the number of dirty bytes in the page cache, or a negative value if unknown.
+    static func shouldUseSyncfs(count: Int, deferredCount: Int = 0, dirtyBytes: () -> Int64) -> Bool
+    {
+        count > FlushQueue.maxConcurrentSyncs && deferredCount <= 2 * count
             && dirtyBytes() <= dirtyBytesMax + Int64(count) * dirtyBytesMaxPerFile
     }
 

@@ -32,6 +32,10 @@ public final class LinuxFlusher: Flusher {
 
     public var busySince: Instant? { queue.withLock { $0.blockedSince } }
 
+    public func addDeferredFiles(_ count: Int) {
+        group.deferredFiles.add(count, ordering: .relaxed)
+    }
+
     /// Applies `change` to the flush queue and returns the next group of sync requests that can start, if any.
     private func nextSyncBatch(after change: (inout FlushQueue) -> Void) -> FlushQueue.SyncBatch? {
         let now = SystemClock.monotonic()

@@ -71,6 +71,8 @@ public struct LocalReplicaStatus: Equatable, Sendable {
     public let earliestOffset: Offset
     /// The offset below which the log has been compacted.
     public let cleanedUpTo: Offset
+    /// True if recovery has found that the log may lack acknowledged records.
+    public internal(set) var isIncomplete = false
 
     public init(
         key: PartitionKey, partition: TopicPartition, isLeader: Bool, leaderEpoch: LeaderEpoch,
@@ -187,6 +189,7 @@ extension BrokerServer {
             link.failed = nil
             link.checkpointsRequested = nil
             link.serving = nil
+            logMaintenance.take().closeJournals()
         }
     }
 
@@ -225,7 +228,7 @@ extension Partition {
     }
 
     fileprivate var replicaStatus: LocalReplicaStatus {
-        LocalReplicaStatus(
+        var status = LocalReplicaStatus(
             key: key, partition: name, isLeader: leader != nil,
             leaderEpoch: leader?.leaderEpoch ?? follower?.leaderEpoch ?? .none,
             partitionEpoch: leader?.partitionEpoch ?? assigned.partitionEpoch,
@@ -234,5 +237,7 @@ extension Partition {
             isCompacted: settings.cleaning != nil, directory: directory.path,
             newestEpochStart: log.latestEpochEntry?.startOffset, logStartOffset: log.logStartOffset,
             cleanedUpTo: log.cleanedUpTo, earliestOffset: log.earliestOffset)
+        status.isIncomplete = log.loss != nil
+        return status
     }
 }

@@ -28,7 +28,7 @@ public final class BrokerServer: Sendable {
     /// A shard without partitions on `NodeEnvironment.controllerListenerLoop`, which serves the controller listeners.
     let listenerShard: LoopBound<Shard>?
     let cluster: LoopBound<ControlPlane>
-    private let logMaintenance: LoopBound<LogMaintenanceScheduler>
+    let logMaintenance: LoopBound<LogMaintenanceScheduler>
     private let setAsideMonitor: SetAsideMonitor
     private let diskUsageMonitor: DiskUsageMonitor
     let brokerStorage: BrokerStorage

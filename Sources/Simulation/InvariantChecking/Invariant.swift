@@ -67,6 +67,9 @@ public enum Invariant: String, CaseIterable, Sendable {
     case replicasKeepTheirLogs
     /// A restarted replica durably sets aside the records that it had at startup before it truncates them.
     case truncatedRecordsAreSetAside
+    /// Recovery reports no loss for a log that has suffered nothing worse than crashes and power losses. A false report
+    /// would make the replica ineligible, and would hide a bug in recovery from all other invariants.
+    case intactLogsAreWhole
     /// A new leader has every record that was below an earlier high watermark.
     case leaderIsComplete
     /// No leader epoch starts beyond the log end offset. Truncation also removes the truncated epochs (KIP-101).
@@ -194,8 +197,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     case balancerMeetsItsGoals
 
     // Invariants of the health model, checked by `HealthOracle`.
-    /// A finding names the cause if clients cannot write or read for 30 seconds, if acknowledged records are missing, or
-    /// if one more failure would stop the quorum.
+    /// A finding names the cause if clients cannot write or read for 30 seconds, if acknowledged records are missing,
+    /// or if one more failure would stop the quorum.
     case outagesAreReported
     /// A minute after the last fault, only the findings remain that need an operator.
     case findingsEnd

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LogStorage
 internal import Model
 internal import SimulatedIO
 
@@ -16,6 +17,7 @@ final class NodeDiskRegistry {
     private var formerDisks: [DirectoryID: SimulatedDisk] = [:]
     private var formerIDs: [BrokerID: DirectoryID] = [:]
     private var logs: [LogKey: OnDiskLogView] = [:]
+    private var journals: [LogKey: OnDiskJournalView] = [:]
     private var nodesIgnoringFsync: Set<BrokerID> = []
     /// The id of each node's metadata log directory.
     private(set) var directoryIDs: [BrokerID: DirectoryID] = [:]
@@ -68,6 +70,9 @@ final class NodeDiskRegistry {
 
     /// Returns whether the node is blocked on its disk, in which case it does not process incoming messages.
     func isHanging(_ node: BrokerID) -> Bool { disks[node]?.isHanging ?? false }
+
+    /// Returns whether fault injection has changed or removed files on the node's disk.
+    func wasCorrupted(_ node: BrokerID) -> Bool { disks[node]?.corruptionCount ?? 0 > 0 }
 
     /// Returns a counter that changes whenever the durable directory entries on the node's disk may have changed.
     func durableNamesVersion(of node: BrokerID) -> Int { disks[node]?.durableNamesVersion ?? 0 }
@@ -163,6 +168,17 @@ final class NodeDiskRegistry {
         return log(on: disk, of: node, id, in: path, .durable)
     }
 
+    /// Returns the view of the journal in the log directory that contains a log.
+    private func journal(on disk: SimulatedDisk, for log: LogKey) -> OnDiskJournalView {
+        let directory = PathName.parent(of: log.path)
+        let key = LogKey(
+            node: log.node, directoryID: log.directoryID, path: directory, isDurable: true)
+        if let journal = journals[key] { return journal }
+        let journal = OnDiskJournalView(disk, directory)
+        journals[key] = journal
+        return journal
+    }
+
     private func log(
         on disk: SimulatedDisk, of node: BrokerID, _ directoryID: DirectoryID?, in path: String,
         _ depth: OnDiskLogView.ContentView
@@ -171,7 +187,9 @@ final class NodeDiskRegistry {
             node: node, directoryID: directoryID, path: path,
             isDurable: depth == .durable && !nodesIgnoringFsync.contains(node))
         if let log = logs[key] { return log }
-        let log = OnDiskLogView(disk, path, key.isDurable ? .durable : .visible)
+        let log = OnDiskLogView(
+            disk, path, key.isDurable ? .durable : .visible,
+            journal: key.isDurable ? journal(on: disk, for: key) : nil)
         logs[key] = log
         return log
     }

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LogStorage
 public import Model
 internal import Records
 internal import SimulatedIO
@@ -29,6 +30,9 @@ final class OnDiskLogView {
     private let disk: SimulatedDisk
     private let path: String
     private let depth: ContentView
+    private let journal: OnDiskJournalView?
+    /// The durable head of the log's manifest, with the file and the version from which it was decoded.
+    private var manifest: (file: DiskFile, version: Int, head: ManifestHead?)?
     private var directory: DiskDirectory?
     private var version: Int?
     private var segments: [SegmentFingerprints] = []
@@ -39,8 +43,14 @@ final class OnDiskLogView {
 
     /// Creates a view of one partition's log on a simulated disk.
     ///
-    /// - Parameter path: The partition's directory.
-    init(_ disk: SimulatedDisk, _ path: String, _ depth: ContentView) {
+    /// - Parameters:
+    ///   - path: The partition's directory.
+    ///   - journal: The journal whose batches count as part of the log, because replay would restore them.
+    init(
+        _ disk: SimulatedDisk, _ path: String, _ depth: ContentView,
+        journal: OnDiskJournalView? = nil
+    ) {
+        self.journal = journal
         self.disk = disk
         self.path = path
         self.depth = depth
@@ -56,10 +66,68 @@ final class OnDiskLogView {
     }
 
     /// The end offset of the last segment. It exceeds `end` if compaction removed the trailing batches.
-    var compactedEnd: Offset { segments.last?.end ?? .zero }
+    var compactedEnd: Offset {
+        max(
+            segments.last?.end ?? .zero,
+            journaled(in: .zero..<Offset(.max)).last?.fingerprint.nextOffset ?? .zero)
+    }
 
     /// Returns the fingerprints of the batches that currently overlap `range`.
     func fingerprints(in range: Range<Offset>) -> [BatchFingerprint] {
+        let inSegments = segmentFingerprints(in: range)
+        return Self.overlay(journaled(in: range).map(\.fingerprint), on: inSegments) {
+            $0.baseOffset..<$0.nextOffset
+        }
+    }
+
+    /// Returns the batches whose base offset is in `range`.
+    func batches(in range: Range<Offset>) -> [RecordBatchView] {
+        let inSegments = segmentBatches(in: range)
+        let replayed = journaled(in: range).map(\.view).filter { range.contains($0.baseOffset) }
+        return Self.overlay(replayed, on: inSegments) {
+            $0.baseOffset..<max($0.baseOffset, $0.nextOffset)
+        }
+    }
+
+    /// Returns the batches that overlap `range` and that replay would write to this log.
+    private func journaled(in range: Range<Offset>) -> [OnDiskJournalView.Batch] {
+        guard let journal, !range.isEmpty,
+            case .file(let file)? = directory?.durable[PartitionLog.manifestName]
+        else { return [] }
+        if manifest?.file !== file || manifest?.version != file.durableVersion {
+            manifest = (file, file.durableVersion, Self.durableHead(in: file))
+        }
+        guard let head = manifest?.head else { return [] }
+        return journal.batches(ofLogWith: head, in: range)
+    }
+
+    private static func durableHead(in file: DiskFile) -> ManifestHead? {
+        guard
+            let block = ProtectedBlock.decode(
+                file.durableContent.read(at: 0, count: ProtectedBlock.size))
+        else { return nil }
+        do throws(DecodeError) {
+            return try ManifestHead(decoding: block.payload)
+        } catch {
+            // Replay writes no entry to a log whose head is invalid.
+            return nil
+        }
+    }
+
+    /// Merges two ascending lists of batches. A replayed batch replaces the segment's batch, which may be torn.
+    private static func overlay<Batch>(
+        _ replayed: [Batch], on inSegments: [Batch], offsets: (Batch) -> Range<Offset>
+    ) -> [Batch] {
+        guard !replayed.isEmpty else { return inSegments }
+        let kept = inSegments.filter { batch in
+            let start = offsets(batch).lowerBound
+            let index = replayed.firstIndexAfter { offsets($0).upperBound > start }
+            return index == replayed.count || !offsets(replayed[index]).contains(start)
+        }
+        return (kept + replayed).sorted { offsets($0).lowerBound < offsets($1).lowerBound }
+    }
+
+    private func segmentFingerprints(in range: Range<Offset>) -> [BatchFingerprint] {
         refresh()
         guard !range.isEmpty else { return [] }
         var found: [BatchFingerprint] = []
@@ -73,8 +141,7 @@ final class OnDiskLogView {
         return found
     }
 
-    /// Returns the batches whose base offset is in `range`.
-    func batches(in range: Range<Offset>) -> [RecordBatchView] {
+    private func segmentBatches(in range: Range<Offset>) -> [RecordBatchView] {
         refresh()
         var found: [RecordBatchView] = []
         for segment in segments {

@@ -121,6 +121,7 @@ final class PartitionInvariants {
         guard !track.isDeleted else { return }
         // A follower may apply the configuration change before the leader does, and it then stops fsyncing.
         if !status.flushesBeforeAck { track.isVolatile = true }
+        if status.isIncomplete { checkLossIsExplained(on: incarnation.node, track) }
         let observation = PartitionCheckState.ReplicaObservation(status)
         let before = track.observations[incarnation]
         guard before != observation else { return }
@@ -149,6 +150,13 @@ final class PartitionInvariants {
         }
         checkMember(status, incarnation, track)
         if status.logStartOffset > track.committed.start { checkStart(status, incarnation, track) }
+    }
+
+    private func checkLossIsExplained(on node: BrokerID, _ track: PartitionCheckState) {
+        guard !track.isVolatile, !exempted.contains(node), !disks.wasCorrupted(node) else { return }
+        violations.report(
+            .intactLogsAreWhole,
+            "\(track.name): node \(node.rawValue) reports a loss, but its disk is intact")
     }
 
     private func checkLeaderTenure(

@@ -85,6 +85,11 @@ struct LinuxFlusherTests {
         #expect(!FileGroupSyncer.shouldUseSyncfs(count: 2000) { 2100 << 20 })
     }
 
+    @Test func `syncfs is not used if it would write many files that the journal protects`() {
+        #expect(FileGroupSyncer.shouldUseSyncfs(count: 50, deferredCount: 100) { 0 })
+        #expect(!FileGroupSyncer.shouldUseSyncfs(count: 50, deferredCount: 101) { 0 })
+    }
+
     @Test func `syncfs is not used on kernels whose syncfs reports no write errors`() {
         let releases = [
             ("4.18.0-553.el8_10.x86_64", false), ("5.4.0-200-generic", false), ("5.7.19", false),

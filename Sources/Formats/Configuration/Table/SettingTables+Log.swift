@@ -61,6 +61,11 @@ extension SettingTables {
                 "log.initial.task.delay.ms", 30_000, valid: .atLeast(0), isInternal: true,
                 "Delay between startup and the first log maintenance pass."),
             .long(
+                "log.journal.bytes", 268_435_456, valid: .within(65_536...4_294_967_296, or: 0),
+                "Martlet only. Maximum size of each log directory's journal, which makes the small "
+                    + "writes of all partitions durable with one sync. The journal uses at most a "
+                    + "sixteenth of the disk. 0 disables the journal."),
+            .long(
                 "log.message.timestamp.after.max.ms", 3_600_000, valid: .atLeast(0),
                 update: .clusterWide,
                 "How far ahead of the broker's clock a create time may be."),

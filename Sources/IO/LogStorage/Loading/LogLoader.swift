@@ -87,6 +87,7 @@ struct LogLoader {
         evidence.markedSegments = legacy.syncedSegments
         evidence.recordedGaps = legacy.gaps
         evidence.durableEnd = max(history.durableEnd, legacy.syncedSegments?.upperBound ?? .zero)
+        evidence.lostEnd = history.lostEnd
         return evidence
     }
 

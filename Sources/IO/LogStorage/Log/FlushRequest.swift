@@ -10,24 +10,51 @@ public struct FlushRequest: Sendable {
     /// Paths to sync after `files`: modified directories, and small files that are not kept open because thousands of
     /// logs may have one at the same time. Often empty. A parent directory that many flush requests list needs only one
     /// sync.
-    public let paths: [SyncPath]
+    public internal(set) var paths: [SyncPath]
     /// The offset below which the log is durable after the sync.
     public let endOffset: Offset
 
     let isCheckpoint: Bool
     let hasTopicID: Bool
-    let generation: Int
+    var generation: Int
     let directoryChanges: Int
     let parentChanges: Int
     let epochsChanged: Int
     /// The span that the manifest may claim after the sync.
     let lastSpan: LogSpan
     let manifest: ManifestFile.SyncRequest
+    let journal: JournalProgress.Counts
 
     /// Syncs all files and paths on the calling thread. Blocks on disk I/O.
     public func sync(on fileSystem: any FileSystem) throws(FileError) {
         for file in files { try file.sync() }
         for path in paths { try fileSystem.sync(path) }
+    }
+}
+
+/// Tracks the batches of a log whose only durable copy is in the journal.
+struct JournalProgress {
+    struct Counts {
+        /// The number of commits that were prepared for the journal.
+        var commits = 0
+        /// The number of failed appends. A power failure can restore their bytes until the segment is synced.
+        var undoneWrites = 0
+    }
+
+    var current = Counts()
+    /// The counts that a completed flush covers.
+    private(set) var synced = Counts()
+    /// The end of the last commit that the journal has made durable in this generation.
+    var durablePoint: LogPoint?
+    /// The unsynced files of a log that was closed without a sync.
+    var filesAtClose: [any File]?
+
+    var hasUnsyncedCommits: Bool { synced.commits < current.commits }
+
+    mutating func flushCompleted(covering counts: Counts) {
+        synced.commits = max(synced.commits, counts.commits)
+        synced.undoneWrites = max(synced.undoneWrites, counts.undoneWrites)
+        if !hasUnsyncedCommits { filesAtClose = nil }
     }
 }
 
@@ -54,6 +81,7 @@ struct FlushState {
     /// The number of changes to the leader epoch cache. The checkpoint file is stale while it exceeds `epochsSaved`.
     var epochsChanged = 0
     var epochsSaved = 0
+    var journal = JournalProgress()
     /// The number of bytes appended since the last producer snapshot.
     var bytesSinceSnapshot = 0
     /// Files that need a sync, each with the log offset up to which it holds data.

@@ -161,7 +161,12 @@ extension PartitionLog {
             flushState.directoryChanges += 1
         }
         let markers = try parseTransactionMarkers(in: bytes, batches)
-        try active.append([bytes], batches, settings: configuration)
+        do throws(LogError) {
+            try active.append([bytes], batches, settings: configuration)
+        } catch {
+            flushState.journal.current.undoneWrites += 1
+            throw error
+        }
         for batch in batches {
             updateEpochCache(of: batch)
             let marker = markers.isEmpty ? nil : markers[batch.baseOffset]

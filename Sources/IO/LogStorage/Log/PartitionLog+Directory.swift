@@ -86,6 +86,12 @@ extension PartitionLog {
     }
 
     private func stopBackgroundWork() throws(LogError) {
+        // The round that syncs the journaled batches cannot find the renamed directory, which may have a new segment.
+        if flushState.journal.hasUnsyncedCommits,
+            flushState.directorySynced < flushState.directoryChanges
+        {
+            try syncDirectory()
+        }
         try endCleaning()
         for removal in removals {
             try onDisk { () throws(FileError) in try removal.renameWithoutSync(on: fileSystem) }
@@ -104,6 +110,9 @@ extension PartitionLog {
 
     /// Closes the log without syncing it, after its directory was renamed.
     public func closeWithoutSync() {
+        if flushState.journal.hasUnsyncedCommits, !isClosed {
+            flushState.journal.filesAtClose = unsyncedFiles(beside: [])
+        }
         for segment in segments { segment.release() }
         state = .closed
         // A flush that is still in flight must not write a manifest at the old path.

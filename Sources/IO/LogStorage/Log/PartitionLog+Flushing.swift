@@ -54,6 +54,7 @@ extension PartitionLog {
     /// A flush request created before a truncation is ignored.
     @discardableResult
     public func flushCompleted(_ request: FlushRequest) -> Bool {
+        flushState.journal.flushCompleted(covering: request.journal)
         guard request.generation == flushState.generation else { return false }
         local.flushCompleted(upTo: request.lastSpan, request.manifest)
         if flushState.isTruncationUnsynced { limitGapsToLogEnd() }
@@ -158,6 +159,7 @@ extension PartitionLog {
             || flushState.isTopicIDUnsynced || local.hasUnclaimedBytes || local.manifest.needsSync
             || flushState.directorySynced < flushState.directoryChanges
             || flushState.parentSynced < flushState.parentChanges
+            || flushState.journal.hasUnsyncedCommits
     }
 
     private var hasUnsaved: Bool {
@@ -165,7 +167,7 @@ extension PartitionLog {
             || !flushState.waitingForCheckpoint.isEmpty
     }
 
-    private func unsyncedFiles(beside files: [any File]) -> [any File] {
+    func unsyncedFiles(beside files: [any File]) -> [any File] {
         var files = files + flushState.waiting.map(\.file)
         if let file = active.openLogFile, !files.contains(where: { $0 === file }) {
             files.append(file)
@@ -192,7 +194,7 @@ extension PartitionLog {
             isCheckpoint: isCheckpoint, hasTopicID: flushState.isTopicIDUnsynced,
             generation: flushState.generation, directoryChanges: flushState.directoryChanges,
             parentChanges: flushState.parentChanges, epochsChanged: flushState.epochsChanged,
-            lastSpan: active.spans.last, manifest: manifest)
+            lastSpan: active.spans.last, manifest: manifest, journal: flushState.journal.current)
     }
 
     /// Replaces the leader epoch checkpoint. Unless `isDurable` is set, the caller must sync the returned path.

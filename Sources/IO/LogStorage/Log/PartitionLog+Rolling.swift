@@ -75,9 +75,7 @@ extension PartitionLog {
             try complete(prepareFlush())
         }
         try storeManifestBeforeRoll(to: base)
-        // Sync the directory, so that a crash cannot keep the new segment but lose the previous one.
-        if flushState.directorySynced < flushState.directoryChanges { try syncDirectory() }
-        // Sync a pending truncation too. Otherwise truncated batches could reappear before the new segment.
+        // Sync a pending truncation. Otherwise truncated batches could reappear before the new segment.
         if let file = closed.openLogFile, flushState.isWaiting(file) {
             try syncing { () throws(FileError) in try file.sync() }
         }

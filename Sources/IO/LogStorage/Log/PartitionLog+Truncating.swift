@@ -118,6 +118,7 @@ extension PartitionLog {
     /// Durably withdraws the claims on everything after `span`. Blocks on disk I/O.
     private func withdrawClaims(after span: LogSpan, lowersStart: Bool) throws(LogError) {
         guard isOnDisk else { return }
+        try syncJournaledBatches()
         let end = span.end.offset
         local.manifest.edit { head in
             if end < max(maxCheckpointedRecoveryPoint, logStartOffset) {

@@ -48,7 +48,7 @@ public final class PartitionLog {
     public internal(set) var logStartOffset = Offset.zero
     /// The first retained offset if it is below `logStartOffset`, and nil if the log has all its records locally.
     public internal(set) var remoteStartOffset: Offset?
-    /// The offset below which all batches have been synced to disk.
+    /// The offset below which all batches have been synced to disk, in their segments or in the journal.
     public internal(set) var durableOffset = Offset.zero
     /// The value for the recovery point checkpoint. All batches below it, and their leader epochs and producer state,
     /// have been synced to disk. Never above `durableOffset`.

@@ -64,6 +64,17 @@ public struct ReadOnlyLog {
         }
     }
 
+    /// Returns true if the log has a valid batch that ends at or after `end`, or a segment that starts there or later.
+    func reaches(_ end: Offset) throws(LogError) -> Bool {
+        var isReached = segments.last.map { $0.offset >= end } ?? false
+        guard !isReached else { return true }
+        try forEachBatch(from: end - 1) { _ in
+            isReached = true
+            return false
+        }
+        return isReached
+    }
+
     /// Returns the highest log end offset that the leader epoch checkpoint or the last segment's indexes imply. A log
     /// that ends below this offset has lost records. A missing or corrupt file implies nothing.
     public func impliedEndOffset() throws(LogError) -> Offset {

@@ -232,6 +232,9 @@ final class ManifestFile: Sendable {
         state.withLock { $0.didSync(request.write) }
     }
 
+    /// Records that `request` was synced without the segments.
+    func headSynced(_ request: SyncRequest) { state.withLock { $0.didSync(request.write) } }
+
     /// Records that a flush has synced the segments and `request`, and switches to the body that the flush has synced.
     ///
     /// - Parameter claim: Updates the spans after a switch.

@@ -1,9 +1,11 @@
 internal import LogManager
+internal import LogStorage
 internal import Ports
 internal import ServerCore
 internal import Telemetry
 
-/// The builder of the series for the size and the free space of the log directories. Confined to the collector's loop.
+/// The builder of the series for the size, the free space and the journal of the log directories. Confined to the
+/// collector's loop.
 ///
 /// Each directory is measured on its background thread, because a failing disk can block the call. A scrape starts a
 /// measurement and reports the latest completed one.
@@ -21,7 +23,11 @@ final class DiskSpaceSeries {
     }
 
     var samples: [MetricSample] {
-        directories.filter { !$0.isOffline }.flatMap { latest[$0.path] ?? [] }
+        directories.filter { !$0.isOffline }.flatMap { directory in
+            let live = Int64(directory.journal?.liveBytes ?? 0)
+            return (latest[directory.path] ?? [])
+                + [MetricSample(MetricCatalog.journalLiveBytes, [directory.path], live)]
+        }
     }
 
     /// Starts to measure the directories whose previous measurement has completed.

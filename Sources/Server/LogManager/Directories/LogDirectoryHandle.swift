@@ -1,3 +1,4 @@
+internal import Configuration
 package import LogStorage
 package import Model
 package import Ports
@@ -18,6 +19,8 @@ package final class LogDirectoryHandle: Sendable {
     package let flusher: any Flusher
     /// The thread for slow background work, such as file deletion and compaction.
     package let background: any Flusher
+    /// The journal, which makes small appends durable. A handle without a journal syncs the segments for every commit.
+    package let journal: Journal?
     /// The logs of deleted topics that this directory retains.
     package let deletedLogs = DeletedLogInventory()
     /// Bytes that must be free before a full directory is written to again.
@@ -33,7 +36,11 @@ package final class LogDirectoryHandle: Sendable {
     private let storedReserve = Mutex<DiskReserve?>(nil)
     private let isSyncDue = Atomic<Bool>(false)
 
-    init(id: DirectoryID, path: String, flusher: any Flusher, background: any Flusher) {
+    init(
+        id: DirectoryID, path: String, flusher: any Flusher, background: any Flusher,
+        journal: Journal? = nil
+    ) {
+        self.journal = journal
         self.id = id
         self.path = path
         self.flusher = flusher
@@ -161,5 +168,33 @@ package final class LogDirectoryHandle: Sendable {
     }
 
     /// Marks the directory as failed. Returns true if it had not failed before.
-    package func fail() -> Bool { !failed.exchange(true, ordering: .acquiringAndReleasing) }
+    package func fail() -> Bool {
+        defer { journal?.close() }
+        return !failed.exchange(true, ordering: .acquiringAndReleasing)
+    }
+
+    // MARK: Journal
+
+    /// The journal may use this fraction of its file system.
+    private static let diskToJournalRatio: Int64 = 16
+
+    /// Empties the journal, so that it accepts commits. The previous process's entries must have been replayed and
+    /// synced. On a full disk, the journal stays closed and the directory is marked as full. Blocks on disk I/O.
+    func openJournal(_ node: Node) throws(LogError) {
+        guard let journal, !journal.isOpen, !isOffline else { return }
+        let diskBytes: Int64
+        do throws(FileError) { diskBytes = try node.world.fileSystem.totalBytes(at: path) } catch {
+            throw .file(error)
+        }
+        do throws(LogError) {
+            try journal.open(
+                capacity: min(
+                    node.configuration.settings.int("log.journal.bytes"),
+                    Int(diskBytes / Self.diskToJournalRatio)),
+                salt: UInt32(truncatingIfNeeded: node.world.entropy.next()))
+        } catch {
+            guard error.isNoSpace else { throw error }
+            if markFull() { node.log.error("diskFull", ["directory": path, "cause": error]) }
+        }
+    }
 }

@@ -135,7 +135,8 @@ struct LogDirectoryValidator {
     private func handle(of id: DirectoryID, at path: String) -> LogDirectoryHandle {
         LogDirectoryHandle(
             id: id, path: path, flusher: fileSystem.makeFlusher(for: path),
-            background: fileSystem.makeFlusher(for: path))
+            background: fileSystem.makeFlusher(for: path),
+            journal: Journal(in: path, flusher: fileSystem.makeFlusher(for: path), on: fileSystem))
     }
 
     /// Returns an offline handle for a failed log directory. The directory ID comes from the directory itself if it

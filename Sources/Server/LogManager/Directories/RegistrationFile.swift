@@ -1,4 +1,5 @@
 internal import Bytes
+internal import LogStorage
 package import Model
 package import Ports
 
@@ -32,8 +33,11 @@ package struct StoredRegistration: Hashable, Sendable {
 ///
 /// The file contains the epoch, the incarnation ID if any, and one line per directory with its ID and path. That list
 /// lets a node identify a directory whose disk has failed.
+///
+/// The word `journal` follows the epoch if the directory has a journal, so that a restart notices a missing journal. A
+/// Martlet version without a journal cannot parse that line, and therefore does not report the epoch.
 package struct RegistrationFile: Sendable {
-    static let name = ".martlet_registration"
+    static let name = LogDirectory.registrationFileName
     private static let incarnationPrefix = "incarnation "
 
     private let directory: String
@@ -64,7 +68,9 @@ package struct RegistrationFile: Sendable {
     /// Returns the stored registration, or nil if the file is missing or unreadable.
     func read() -> StoredRegistration? {
         let lines = lines
-        guard let epoch = lines.first.flatMap({ Int64($0) }) else { return nil }
+        guard let epoch = lines.first.flatMap({ Int64($0.prefix { $0 != " " }) }) else {
+            return nil
+        }
         var registration = StoredRegistration(BrokerEpoch(epoch))
         if let line = lines.dropFirst().first, line.hasPrefix(Self.incarnationPrefix) {
             guard let id = UUID(String(line.dropFirst(Self.incarnationPrefix.count))) else {
@@ -102,11 +108,14 @@ package struct RegistrationFile: Sendable {
         let attempt =
             registration.pendingIncarnationID.map { "\(Self.incarnationPrefix)\($0)\n" } ?? ""
         let known = directories.filter { $0.id != .lost }.map { "\($0.id) \($0.path)\n" }
+        let hasJournal = directories.contains { $0.path == directory && $0.journal?.isOpen == true }
+        let epoch =
+            "\(registration.epoch.rawValue)\(hasJournal ? JournalFile.registrationSuffix : "")"
         let temporary = path + ".tmp"
         let file = try fileSystem.open(temporary, .replace)
         defer { file.close() }
         try file.write(
-            [SharedBytes(utf8: "\(registration.epoch.rawValue)\n\(attempt)\(known.joined())")],
+            [SharedBytes(utf8: "\(epoch)\n\(attempt)\(known.joined())")],
             at: 0)
         try file.sync()
         try fileSystem.rename(temporary, to: path)

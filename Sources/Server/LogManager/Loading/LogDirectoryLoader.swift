@@ -24,6 +24,8 @@ final class LogDirectoryLoader: Sendable {
         var recovered = 0
         var failure: LogError?
         var remaining: RemainingWork
+        /// The replayed journals of all log directories.
+        var journals: [JournalRecovery] = []
     }
 
     private let open: LockedLogDirectory
@@ -54,7 +56,8 @@ final class LogDirectoryLoader: Sendable {
 
     /// Calls `opened` for each log and then `finished`, on any of the loading threads.
     func run(
-        _ contents: LogDirectory.Contents, opened: @escaping OpenHandler,
+        _ contents: LogDirectory.Contents, after journals: [JournalRecovery],
+        opened: @escaping OpenHandler,
         finished: @escaping @Sendable (LogError?) -> Void
     ) {
         let count = contents.logs.count
@@ -65,6 +68,7 @@ final class LogDirectoryLoader: Sendable {
         state.withLock { state in
             state.remaining.logs = count
             state.running = threads.count
+            state.journals = journals
         }
         let finish: @Sendable () -> Void = { [self] in
             let ended = state.withLock { state -> State? in
@@ -121,9 +125,13 @@ final class LogDirectoryLoader: Sendable {
             highWatermark: contents.highWatermarks[name] ?? .zero, repairsSegments: true)
         var configuration = LogConfiguration()
         configuration.adoptsRemoteSegments = node.configuration.settings.isTieredStorageEnabled
+        var history = contents.checkpointState(of: name)
+        for journal in state.withLock({ $0.journals }) {
+            journal.addEvidence(aboutLogAt: path, to: &history)
+        }
         let opened = try PartitionLog.open(
             name, topicID: nil, in: path, configuration: configuration,
-            history: contents.checkpointState(of: name),
+            history: history,
             salvage: salvage, newID: LogIdentity(UUID.random { node.world.entropy.next() }),
             on: node.world.fileSystem, now: now
         ) { [self] remaining in

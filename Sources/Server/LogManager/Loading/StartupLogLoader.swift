@@ -10,7 +10,7 @@ internal import Telemetry
 /// `LogManager.loadLogs`. Each directory uses `num.recovery.threads.per.data.dir` threads. The loops keep running, so
 /// health probes are served and the quorum can form.
 ///
-///     list all directories ─▶ open each directory's logs on its threads ─▶ directories done ─▶ `finished`
+///     list all directories ─▶ replay the journals ─▶ open the logs ─▶ empty the journals ─▶ `finished`
 ///
 /// All directories are listed first, because duplicate logs can only be detected across directories. A directory that
 /// fails during loading goes offline, unless the node cannot run without it.
@@ -105,7 +105,25 @@ package final class StartupLogLoader: Sendable {
             state.missing = directories.count
             return true
         }
-        if isLast { openLogs() }
+        if isLast { replayJournals() }
+    }
+
+    private func replayJournals() {
+        let listed = state.withLock { state in
+            directories.filter { state.contents[$0.handle.id] != nil }
+        }
+        StartupJournalReplay(of: listed, node: node, now: now) { [self] results in
+            var journals: [JournalRecovery] = []
+            for (open, result) in results {
+                do throws(LogError) {
+                    journals.append(try result.get())
+                } catch {
+                    handleDirectoryFailure(open, error)
+                    state.withLock { $0.contents[open.handle.id] = nil }
+                }
+            }
+            openLogs(after: journals)
+        }.start()
     }
 
     /// Copies the broker epoch from the clean shutdown marker to the registration file. The marker is about to be
@@ -292,7 +310,7 @@ package final class StartupLogLoader: Sendable {
 
     // MARK: Logs
 
-    private func openLogs() {
+    private func openLogs(after journals: [JournalRecovery]) {
         var contents = state.withLock { $0.contents }
         do throws(FileError) {
             try promoteFutureLogs(&contents)
@@ -312,7 +330,7 @@ package final class StartupLogLoader: Sendable {
                 directoryDone(open)
                 continue
             }
-            load.run(found) { name, opened in
+            load.run(found, after: journals) { name, opened in
                 if let opened {
                     self.passToShard(name, opened, found, open)
                 } else if let id = open.directory.topicID(ofLogAt: open.handle.path(of: name)) {
@@ -391,7 +409,13 @@ package final class StartupLogLoader: Sendable {
             return state.missing == 0 ? state : nil
         }
         guard let done else { return }
-        var outcome = Outcome(errorMessage: done.errorMessage)
+        // The manifests now store every loss that the journals have shown, so the journals can be emptied.
+        for open in directories where done.errorMessage == nil {
+            do throws(LogError) { try open.handle.openJournal(node) } catch {
+                handleDirectoryFailure(open, error)
+            }
+        }
+        var outcome = Outcome(errorMessage: state.withLock { $0.errorMessage })
         let registrations = directories.filter { !$0.handle.isOffline }.map { open in
             done.contents[open.handle.id]?.cleanShutdown.map { StoredRegistration($0.brokerEpoch) }
                 ?? RegistrationFile(in: open.handle.path, on: node.world.fileSystem).read()

@@ -44,18 +44,32 @@ final class DiskSpaceMonitor {
         } else {
             lowCheckCount = 0
         }
+        // A deleted log's files stay open until a round has synced them, and free their space only then.
+        for handle in online where handle.isFull {
+            handle.journal?.requestRound(on: node.world.metadataLoop)
+        }
         for handle in online where measuring.insert(handle.id).inserted { measure(handle) }
+    }
+
+    /// Opens a journal that found no space at startup. After a failure, the directory keeps syncing its segments.
+    private static func openJournal(of handle: LogDirectoryHandle, _ node: Node) {
+        do throws(LogError) {
+            try handle.openJournal(node)
+        } catch {
+            node.log.error("journalOpenFailed", ["directory": handle.path, "cause": error])
+        }
     }
 
     /// Measures free space on the directory's background thread, so that a hung disk does not block the loop.
     private func measure(_ handle: LogDirectoryHandle) {
-        let (fileSystem, log) = (node.world.fileSystem, node.log)
+        let (node, fileSystem, log) = (node, node.world.fileSystem, node.log)
         let me = LoopBound(self, on: node.world.metadataLoop)
         handle.background.perform {
             defer { me.post { _ = $0.measuring.remove(handle.id) } }
             do throws(FileError) {
                 guard try handle.recheckFreeSpace(on: fileSystem) else { return }
                 log.info("diskSpaceAvailable", ["directory": handle.path])
+                Self.openJournal(of: handle, node)
             } catch {
                 log.write(
                     .warn, "freeSpaceCheckFailed", peer: handle.path,

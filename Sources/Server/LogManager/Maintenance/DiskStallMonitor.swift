@@ -1,4 +1,5 @@
 internal import Configuration
+internal import LogStorage
 internal import Model
 package import Ports
 package import ServerCore
@@ -79,7 +80,8 @@ package final class DiskStallMonitor {
 
     private func update(_ directory: inout MonitoredDirectory) {
         let isOffline = directory.handle?.isOffline == true
-        let since = isOffline ? nil : directory.flusher.busySince
+        let syncStarts = [directory.flusher.busySince, directory.handle?.journal?.busySince]
+        let since = isOffline ? nil : syncStarts.compactMap { $0 }.min()
         let isStalled = directory.detector.isOverdue(busySince: since, now: loop.now)
         directory.handle?.isStalled = isStalled
         if isStalled, directory.stalledSince == nil {

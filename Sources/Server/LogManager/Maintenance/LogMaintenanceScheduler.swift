@@ -9,6 +9,8 @@ internal import Telemetry
 /// closes the logs at shutdown. Runs on the metadata loop, with disk I/O on each directory's flusher.
 package final class LogMaintenanceScheduler {
     static let descriptorCheckInterval = Duration.seconds(1)
+    /// The time between the start of a checkpoint pass and the write of the recovery point checkpoint.
+    package static let recoveryPointDelay = Duration.seconds(2)
 
     private let node: Node
     private let loop: any EventLoop
@@ -42,6 +44,7 @@ package final class LogMaintenanceScheduler {
         guard !isStopped else { return }
         isStarted = true
         if isRoundWanted { requestCheckpoints() }
+        for open in directories { open.handle.journal?.start(journalOwner(of: open)) }
         let configuration = node.configuration
         repeatEvery(configuration.highWatermarkCheckpointInterval) { $0.checkpointHighWatermarks() }
         repeatEvery(configuration.recoveryPointInterval) { $0.checkpointRecovery() }
@@ -70,6 +73,49 @@ package final class LogMaintenanceScheduler {
             body(self)
             self.repeatEvery(interval, body)
         }
+    }
+
+    // MARK: Journals
+
+    /// Returns the owner that runs the rounds of a directory's journal on all shards.
+    private func journalOwner(of open: LockedLogDirectory) -> Journal.Owner {
+        let (shards, me) = (shards, LoopBound(self, on: loop))
+        return Journal.Owner { loop, completion in
+            let results = LoopBound(
+                ResultCollector<Bool>(count: shards.count) { completion(!$0.contains(false)) },
+                on: loop)
+            for (index, shard) in shards.enumerated() {
+                shard.post { shard in
+                    shard.flushJournaledLogs(in: open.handle) { isFlushed in
+                        results.post { $0.record(index, isFlushed) }
+                    }
+                }
+            }
+        } failed: { error in
+            me.post { $0.failDirectory(open, "logDirectoryFailed", "\(error)") }
+        }
+    }
+
+    /// Releases the groups of all journals, and then calls `done` with the directories whose journal still has live
+    /// groups. The open logs have already been synced, but a deleted log may still depend on the journal.
+    private func drainJournals(_ done: @escaping (Set<DirectoryID>) -> Void) {
+        let ids = directories.map(\.handle.id)
+        let collector = ResultCollector<Bool>(count: ids.count) { areEmpty in
+            done(Set(zip(ids, areEmpty).filter { !$1 }.map(\.0)))
+        }
+        let results = LoopBound(collector, on: loop)
+        for (index, open) in directories.enumerated() {
+            guard let journal = open.handle.journal else {
+                collector.record(index, true)
+                continue
+            }
+            journal.drain(on: loop) { results.take().record(index, $0) }
+        }
+    }
+
+    /// Closes the journals, whose owners refer to this scheduler.
+    package func closeJournals() {
+        for open in directories { open.handle.journal?.close() }
     }
 
     // MARK: Checkpoints
@@ -230,8 +276,10 @@ package final class LogMaintenanceScheduler {
     private func checkpointRecovery() {
         let me = LoopBound(self, on: loop)
         for shard in shards { shard.post { $0.begin(.checkpoints) } }
-        // Give the syncs time to finish. Those that finish later are covered by the next checkpoint.
-        loop.scheduleTimer(at: loop.now + .seconds(2)) { me.take().checkpoint(.recoveryPoint) }
+        // Give the syncs time to finish. A pass that takes longer requests the checkpoint files itself.
+        loop.scheduleTimer(at: loop.now + Self.recoveryPointDelay) {
+            me.take().checkpoint(.recoveryPoint)
+        }
     }
 
     /// Checks periodically whether file descriptors are scarce, because not all code calls `mayOpenFiles` before
@@ -252,14 +300,19 @@ package final class LogMaintenanceScheduler {
 
     // MARK: Shutdown
 
-    /// Closes all logs, writes the checkpoint files, and finally writes the clean shutdown marker.
+    /// Closes all logs, empties the journals, writes the checkpoint files, and finally writes the clean shutdown
+    /// marker.
     package func closeLogs(epoch: BrokerEpoch, _ done: @escaping @Sendable () -> Void) {
         isStopped = true
         // If the logs are still loading, leave them as after a crash, without checkpoints or a clean shutdown marker.
         guard isStarted else { return release(done) }
         let closing = CheckpointOffsetCollector(missing: shards.count) {
             [weak self] result in
-            self?.finish(epoch, result, done)
+            self?.drainJournals { undrained in
+                var result = result
+                result.failed.formUnion(undrained)
+                self?.finish(epoch, result, done)
+            }
         }
         let bound = LoopBound(closing, on: loop)
         for shard in shards {
@@ -304,6 +357,7 @@ package final class LogMaintenanceScheduler {
     }
 
     private func release(_ done: @escaping @Sendable () -> Void) {
+        closeJournals()
         for open in directories { open.directory.release() }
         node.log.writeSummaries()
         node.log.info("stopped", ["node": node.configuration.nodeID.rawValue])

@@ -1,12 +1,14 @@
+internal import Bytes
 internal import LogManager
 internal import LogStorage
 internal import Model
 internal import Ports
 internal import ServerCore
+internal import Telemetry
 
-/// The group commit of one event loop, which batches the syncs of its partitions. Each loop iteration sends one request
-/// per log directory to that directory's flusher. A partition has at most one sync in flight, and its next sync covers
-/// everything that was appended in the meantime.
+/// The group commit of one event loop, which batches the syncs of its partitions. Each loop iteration submits the
+/// small commits of a log directory to its journal, and sends one request for the other commits to its flusher. A
+/// partition has at most one commit in flight, and its next commit covers everything that was appended in the meantime.
 ///
 /// A partition never waits here for the sync of another partition (decision 0063). The flusher holds at most one commit
 /// per partition.
@@ -21,16 +23,27 @@ final class GroupCommit {
         case syncingAndWritten
     }
 
+    private typealias JournaledCommit = (
+        partition: Partition, log: PartitionLog, commit: JournalCommit
+    )
+
     /// The partitions queued for a sync, by log directory.
     private var queued: [DirectoryID: [Partition]] = [:]
-    /// The number of checkpoint syncs in flight, by log directory.
-    private(set) var checkpointCounts: [DirectoryID: Int] = [:]
+    private var pacedFlushers: [DirectoryID: PacedFlusher] = [:]
+    private let context: ShardContext
     private let loop: any EventLoop
-    private let metrics: ShardMetrics
 
-    init(loop: any EventLoop, metrics: ShardMetrics) {
-        self.loop = loop
-        self.metrics = metrics
+    init(context: ShardContext) {
+        self.context = context
+        loop = context.loop
+    }
+
+    /// Returns the component that runs this loop's background flushes in `directory`.
+    func pacedFlusher(of directory: LogDirectoryHandle) -> PacedFlusher {
+        if let flusher = pacedFlushers[directory.id] { return flusher }
+        let flusher = PacedFlusher(of: directory, context: context)
+        pacedFlushers[directory.id] = flusher
+        return flusher
     }
 
     /// Queues `partition` so that the next group commit syncs its unsynced records.
@@ -48,12 +61,98 @@ final class GroupCommit {
 
     private func begin(in directory: LogDirectoryHandle) {
         let written = queued.removeValue(forKey: directory.id) ?? []
-        var group: [PartitionSyncRequest] = []
+        let bytesMax = directory.journal?.commitBytesMax
+        var (direct, journaled, bytes) = ([Partition](), [JournaledCommit](), 0)
         // Skip partitions that have moved. If they need a sync, they are queued under their new directory.
         for partition in written where partition.directory === directory {
-            let ticket = partition.log.prepareFlush()
-            partition.syncState = ticket == nil ? .idle : .syncing
-            if let ticket { group.append(PartitionSyncRequest(partition, ticket)) }
+            partition.syncState = partition.log.isCommitted ? .idle : .syncing
+            guard partition.syncState == .syncing else { continue }
+            guard let bytesMax, let commit = journaledCommit(of: partition),
+                commit.encodedSize <= bytesMax
+            else {
+                direct.append(partition)
+                continue
+            }
+            if bytes + commit.encodedSize > bytesMax {
+                direct += submit(journaled, bytes: bytes, in: directory)
+                (journaled, bytes) = ([], 0)
+            }
+            journaled.append((partition, partition.log, commit))
+            bytes += commit.encodedSize
+        }
+        direct += submit(journaled, bytes: bytes, in: directory)
+        commitDirectly(direct, in: directory)
+    }
+
+    /// Ends the commit of a partition, and queues the next commit if records were appended in the meantime.
+    private func commitEnded(of partition: Partition, in directory: LogDirectoryHandle) {
+        guard partition.directory === directory else { return }
+        let stage = partition.syncState
+        if stage != .queued { partition.syncState = .idle }
+        if stage == .syncingAndWritten { add(partition) }
+    }
+
+    // MARK: Journaled commits
+
+    private func journaledCommit(of partition: Partition) -> JournalCommit? {
+        guard partition.settings.flushBeforeAck else { return nil }
+        do throws(LogError) {
+            return try partition.log.prepareJournaledCommit()
+        } catch {
+            partition.storageFailed(error)
+            return nil
+        }
+    }
+
+    /// Submits commits to the directory's journal. Returns their partitions if the journal has no room.
+    private func submit(_ group: [JournaledCommit], bytes: Int, in directory: LogDirectoryHandle)
+        -> [Partition]
+    {
+        guard !group.isEmpty else { return [] }
+        var writer = ByteWriter(capacity: bytes)
+        let flusher = pacedFlusher(of: directory)
+        for (partition, log, commit) in group {
+            flusher.addJournaledLog(of: partition, log)
+            for entry in commit.entries { entry.encode(to: &writer) }
+        }
+        let (began, bound) = (loop.now, LoopBound((self, group), on: loop))
+        let isAccepted = directory.journal?.submit(writer.finish(), on: loop) { isDurable in
+            let (commit, group) = bound.take()
+            commit.journalCompleted(group, in: directory, isDurable: isDurable, began: began)
+        }
+        guard isAccepted != true else { return [] }
+        context.metrics.journalRejections.add(Int64(group.count))
+        return group.map(\.partition)
+    }
+
+    private func journalCompleted(
+        _ group: [JournaledCommit], in directory: LogDirectoryHandle, isDurable: Bool,
+        began: Instant
+    ) {
+        guard isDurable else {
+            context.metrics.journalRejections.add(Int64(group.count))
+            return commitDirectly(
+                group.map(\.partition).filter { $0.directory === directory }, in: directory)
+        }
+        context.metrics.journaledCommits.add(Int64(group.count))
+        context.metrics.recordSync(files: group.count, latency: loop.now - began, at: loop.now)
+        for (partition, _, _) in group { commitEnded(of: partition, in: directory) }
+        for (partition, log, commit) in group {
+            log.journaledCommitCompleted(commit)
+            if partition.log === log { partition.acknowledged(upTo: log.durableOffset) }
+        }
+    }
+
+    // MARK: Direct commits
+
+    private func commitDirectly(_ partitions: [Partition], in directory: LogDirectoryHandle) {
+        var group: [PartitionSyncRequest] = []
+        for partition in partitions {
+            if let ticket = partition.log.prepareFlush() {
+                group.append(PartitionSyncRequest(partition, partition.log, ticket))
+            } else {
+                commitEnded(of: partition, in: directory)
+            }
         }
         guard !group.isEmpty else { return }
         let began = loop.now
@@ -68,69 +167,47 @@ final class GroupCommit {
         _ group: [PartitionSyncRequest], _ directory: LogDirectoryHandle, _ failure: FileError?,
         began: Instant
     ) {
-        metrics.recordSync(files: group.count, latency: loop.now - began, at: loop.now)
-        for request in group where request.partition.directory === directory {
-            let partition = request.partition
-            let stage = partition.syncState
-            if stage != .queued { partition.syncState = .idle }
-            if stage == .syncingAndWritten { add(partition) }
-        }
-        reportResult(group, directory, failure)
-    }
-
-    /// Reports the result of a group commit to the partitions that it synced.
-    ///
-    /// The sync fails with `notFound` if a log was deleted or moved while its directory entries were waiting to be
-    /// synced. This is not a failure of the log directory, so the other partitions of the group retry.
-    private func reportResult(
-        _ group: [PartitionSyncRequest], _ directory: LogDirectoryHandle, _ failure: FileError?
-    ) {
-        guard failure?.kind == .notFound, group.contains(where: \.isLogClosed) else {
-            for request in group { request.complete(failure, in: directory) }
-            return
-        }
-        for request in group where !request.isLogClosed && !request.partition.isOffline {
+        context.metrics.recordSync(files: group.count, latency: loop.now - began, at: loop.now)
+        for request in group { commitEnded(of: request.partition, in: directory) }
+        guard !PartitionSyncRequest.complete(group, failure, in: directory) else { return }
+        for request in group where !request.log.isClosed && !request.partition.isOffline {
             add(request.partition)
-        }
-    }
-
-    /// Syncs a log's unsynced files so that recovery does not have to validate them. The flusher batches the
-    /// checkpoints of one maintenance pass.
-    func checkpoint(_ partition: Partition) {
-        guard !partition.isOffline else { return }
-        do throws(LogError) {
-            guard let ticket = try partition.log.prepareCheckpoint() else { return }
-            let directory = partition.directory
-            let bound = LoopBound(
-                (self, PartitionSyncRequest(partition, ticket), directory), on: loop)
-            checkpointCounts[directory.id, default: 0] += 1
-            directory.flusher.sync([ticket], on: loop) { failure in
-                let (commit, request, directory) = bound.take()
-                commit.checkpointCounts[directory.id, default: 0] -= 1
-                commit.reportResult([request], directory, failure)
-            }
-        } catch {
-            partition.storageFailed(error)
         }
     }
 }
 
 /// The sync request of one partition.
-private struct PartitionSyncRequest {
+struct PartitionSyncRequest {
     let partition: Partition
     let ticket: FlushRequest
-    private let log: PartitionLog
+    let log: PartitionLog
 
-    init(_ partition: Partition, _ ticket: FlushRequest) {
+    init(_ partition: Partition, _ log: PartitionLog, _ ticket: FlushRequest) {
         self.partition = partition
         self.ticket = ticket
-        log = partition.log
+        self.log = log
     }
 
     /// True if the log was deleted or its replica moved to another directory.
-    var isLogClosed: Bool { log.isClosed }
+    private var isLogClosed: Bool { log.isClosed }
 
-    func complete(_ failure: FileError?, in directory: LogDirectoryHandle) {
+    /// Reports the result of a sync to the partitions of `group`. Returns false if the caller must sync them again.
+    ///
+    /// The sync fails with `notFound` if a log was deleted or moved while its directory entries were waiting to be
+    /// synced. This is not a failure of the log directory.
+    static func complete(_ group: [Self], _ failure: FileError?, in directory: LogDirectoryHandle)
+        -> Bool
+    {
+        if failure?.kind == .notFound,
+            group.contains(where: { $0.isLogClosed && !$0.ticket.paths.isEmpty })
+        {
+            return false
+        }
+        for request in group { request.complete(failure, in: directory) }
+        return true
+    }
+
+    private func complete(_ failure: FileError?, in directory: LogDirectoryHandle) {
         if let failure {
             partition.syncFailed(failure, in: directory)
             return

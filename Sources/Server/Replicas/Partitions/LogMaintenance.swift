@@ -12,8 +12,9 @@ package final class LogMaintenance: LogMaintainer {
     let context: ShardContext
     /// The number of the last checkpoint round that collected the logs' recovery points.
     package var recoveryRound = 0
-    /// The kinds of maintenance passes that are in progress.
-    var rounds: Set<MaintenanceRound> = []
+    private var isApplyingRetention = false
+    /// The directories whose checkpoint pass is in progress.
+    private var checkpointing: Set<DirectoryID> = []
     /// The removals of deleted files that wait for `file.delete.delay.ms`, by a number that reflects their order.
     private var delayedRemovals: [Int: (directory: LogDirectoryHandle, remove: () -> Void)] = [:]
     private var delayedRemovalCount = 0
@@ -85,62 +86,66 @@ package final class LogMaintenance: LogMaintainer {
 
     /// Starts a maintenance pass over all logs, unless a pass of the same kind is in progress.
     package func begin(_ round: MaintenanceRound) {
-        if rounds.insert(round).inserted {
-            continueRound(round, with: replicaManager.partitionsInOrder[...])
+        switch round {
+        case .retention:
+            guard !isApplyingRetention else { return }
+            isApplyingRetention = true
+            applyRetention(to: replicaManager.partitionsInOrder[...])
+        case .checkpoints:
+            let partitions = replicaManager.partitionsInOrder
+            for directory in replicaManager.storage.directories
+            where checkpointing.insert(directory.id).inserted {
+                checkpoint(partitions, in: directory)
+            }
         }
     }
 
-    /// The longest time that a maintenance pass may occupy the event loop at once. Also the retry delay when the pass
-    /// is blocked.
-    private static let maintenanceTimeSlice = Duration.milliseconds(2)
-    /// The maximum number of log checkpoints in flight while file descriptors are scarce. Each checkpoint may open
-    /// three files before it closes any.
-    private static let checkpointsMaxWhenScarce = 4
+    package func flushJournaledLogs(
+        in directory: LogDirectoryHandle, _ done: @escaping (Bool) -> Void
+    ) {
+        replicaManager.groupCommit.pacedFlusher(of: directory).flushJournaledLogs(done)
+    }
 
-    private func continueRound(_ round: MaintenanceRound, with waiting: ArraySlice<Partition>) {
+    /// Checkpoints the logs of one directory. If its disk hangs, the passes of the other directories continue.
+    private func checkpoint(_ partitions: [Partition], in directory: LogDirectoryHandle) {
+        let began = context.loop.now
+        let flusher = replicaManager.groupCommit.pacedFlusher(of: directory)
+        flusher.checkpoint(partitions.filter { $0.directory === directory }) { [self] in
+            checkpointing.remove(directory.id)
+            guard context.loop.now - began >= LogMaintenanceScheduler.recoveryPointDelay else {
+                return
+            }
+            context.controlPlane?.run { $0.requestCheckpoints() }
+        }
+    }
+
+    /// The longest time that a retention pass may occupy the event loop at once. Also the retry delay when the pass
+    /// waits for file descriptors.
+    private static let maintenanceTimeSlice = Duration.milliseconds(2)
+
+    private func applyRetention(to waiting: ArraySlice<Partition>) {
         var waiting = waiting
         let began = context.loop.clock
         while let partition = waiting.first, !context.isClosed {
             guard context.loop.clock - began <= Self.maintenanceTimeSlice else {
                 let bound = LoopBound((self, waiting), on: context.loop)
-                return bound.post { maintenance, waiting in
-                    maintenance.continueRound(round, with: waiting)
+                return bound.post { maintenance, waiting in maintenance.applyRetention(to: waiting)
                 }
             }
-            guard
-                replicaManager.partitions[partition.key] !== partition
-                    || visit(partition, in: round)
-            else {
-                context.loop.scheduleTimer(at: context.loop.clock + Self.maintenanceTimeSlice) {
-                    [waiting] in
-                    self.continueRound(round, with: waiting)
+            if replicaManager.partitions[partition.key] === partition {
+                guard replicaManager.descriptors.mayOpenFiles() else {
+                    context.loop.scheduleTimer(at: context.loop.clock + Self.maintenanceTimeSlice) {
+                        [waiting] in
+                        self.applyRetention(to: waiting)
+                    }
+                    return
                 }
-                return
+                partition.checkSegmentFiles()
+                removeOldSegments(of: partition)
             }
             waiting.removeFirst()
         }
-        rounds.remove(round)
-    }
-
-    /// Runs a maintenance pass on one partition. Returns false if the pass must wait for file descriptors.
-    private func visit(_ partition: Partition, in round: MaintenanceRound) -> Bool {
-        switch round {
-        case .retention:
-            guard replicaManager.descriptors.mayOpenFiles() else { return false }
-            partition.checkSegmentFiles()
-            removeOldSegments(of: partition)
-        case .checkpoints:
-            // If a disk hangs, the round waits here until its directory goes offline.
-            let count = replicaManager.groupCommit.checkpointCounts[
-                partition.directory.id, default: 0]
-            if count >= Self.checkpointsMaxWhenScarce, replicaManager.descriptors.isUrgent,
-                !partition.isOffline
-            {
-                return false
-            }
-            replicaManager.groupCommit.checkpoint(partition)
-        }
-        return true
+        isApplyingRetention = false
     }
 
     package func removeOldSegments(of partition: Partition) {

@@ -49,7 +49,7 @@ package final class ReplicaManager {
     package init(context: ShardContext, storage: BrokerStorage) {
         self.context = context
         self.storage = storage
-        groupCommit = GroupCommit(loop: context.loop, metrics: context.metrics)
+        groupCommit = GroupCommit(context: context)
         topicSettings = TopicSettingsCache(context: context)
     }
 

@@ -23,6 +23,8 @@ public final class ShardMetrics {
     public let sessionPartitions: Gauge
     public let fetchPartitionsRead: Counter
     public let descriptorRejections: Counter
+    public let journaledCommits: Counter
+    public let journalRejections: Counter
 
     /// The maximum number of topics with metrics of their own. Further topics share the label `other`, which bounds
     /// memory use.
@@ -72,6 +74,8 @@ public final class ShardMetrics {
         failedChanges = registry.counter(MetricCatalog.failedISRUpdates)
         flushTime = registry.histogram(MetricCatalog.flushes)
         flushed = registry.histogram(MetricCatalog.flushedFiles)
+        journaledCommits = registry.counter(MetricCatalog.journaledCommits)
+        journalRejections = registry.counter(MetricCatalog.journalRejections)
         expiredProduces = registry.counter(MetricCatalog.delayedProduceExpires)
         expiredFetches = (
             registry.counter(MetricCatalog.delayedFetchExpires, "consumer"),

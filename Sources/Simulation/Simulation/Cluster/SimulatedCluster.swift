@@ -46,7 +46,8 @@ public final class SimulatedCluster {
         network.observer = checker
         nodes = plan.members.map { member in
             SimulatedNode(
-                member, of: plan, configuration: Self.configuration(of: member, in: plan),
+                member, of: plan,
+                configuration: Self.configuration(of: member, in: plan, seed: seed),
                 network: network, seed: random.next(), checker: checker, timeline: timeline)
         }
         self.random = random
@@ -55,12 +56,17 @@ public final class SimulatedCluster {
         for node in nodes { node.format(clusterID: Self.clusterID, voters: voters) }
     }
 
+    /// The journal sizes that the seeds use in turn, unless the plan sets a size. The rings are small, so that they
+    /// wrap and fill. The size 0 disables the journal.
+    private static let journalSizes = [0, 256 << 10, 2 << 20, 64 << 10, 512 << 10]
+
     private static func configuration(
-        of member: ClusterSpec.Member, in plan: ClusterSpec
+        of member: ClusterSpec.Member, in plan: ClusterSpec, seed: UInt64
     ) -> NodeConfiguration {
+        let journal = "log.journal.bytes=\(journalSizes[Int(seed % UInt64(journalSizes.count))])"
         do {
             let properties = try Properties(
-                parsing: plan.lines(for: member).joined(separator: "\n"))
+                parsing: ([journal] + plan.lines(for: member)).joined(separator: "\n"))
             return try NodeConfiguration.parse(
                 properties, hostName: member.host)
         } catch {
@@ -93,7 +99,7 @@ public final class SimulatedCluster {
         let member = ClusterSpec.Member(
             id: original.id, role: .broker, duplicateNumber: duplicates.count + 1)
         let duplicate = SimulatedNode(
-            member, of: plan, configuration: Self.configuration(of: member, in: plan),
+            member, of: plan, configuration: Self.configuration(of: member, in: plan, seed: seed),
             network: network, seed: random.next(), checker: checker, timeline: timeline)
         timeline.add("host \(member.host) is a duplicate of node \(original.id.rawValue)")
         if isClone {

@@ -68,8 +68,9 @@ extension FaultInjector {
     }
 
     private func hang(_ node: SimulatedNode, for length: Duration, _ random: inout PRNG) {
-        // Each log directory has two threads: the first for fsyncs and checkpoints, the second for slow work.
-        let thread = 1 + 2 * random.nextInt(node.directories.count)
+        // Each log directory has three threads: for fsyncs and checkpoints, for slow work, and for the journal.
+        let thread =
+            1 + 3 * random.nextInt(node.directories.count) + (random.nextInt(3) == 0 ? 2 : 0)
         markForRestart(node)
         node.disk.hang(thread: thread, for: length)
         cluster.timeline.add("thread \(thread) of node \(node.id.rawValue)'s disk hangs")

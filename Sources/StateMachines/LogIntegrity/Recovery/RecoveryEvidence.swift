@@ -39,6 +39,9 @@ public struct RecoveryEvidence: Sendable {
     public var startOffset = Offset.zero
     /// The highest offset that evidence outside the manifest and the checkpoint files proves to have been durable.
     public var durableEnd = Offset.zero
+    /// Not nil if the journal shows that the log may lack acknowledged records. The value is their end offset, or zero
+    /// if that offset is unknown.
+    public var lostEnd: Offset?
     /// The offsets in which the marker files of an earlier version allow only the gaps in `recordedGaps`.
     public var markedSegments: Range<Offset>?
     public var recordedGaps: [Range<Offset>] = []

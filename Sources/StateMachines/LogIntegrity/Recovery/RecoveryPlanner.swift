@@ -109,7 +109,9 @@ public struct RecoveryPlanner: Sendable {
         if end.offset < evidence.startOffset { plan.branches.insert(.endsBelowStart) }
         let isShort = max(end.offset, evidence.startOffset) < provenEnd
         if isShort { plan.branches.insert(.endLost) }
-        if isShort || isCorrupt { plan.loss = ReplicaHealth.Loss(provenEnd: provenEnd) }
+        if isShort || isCorrupt || evidence.lostEnd != nil {
+            plan.loss = ReplicaHealth.Loss(provenEnd: max(provenEnd, evidence.lostEnd ?? .zero))
+        }
         return plan
     }
 

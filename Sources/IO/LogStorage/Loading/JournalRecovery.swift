@@ -1,0 +1,127 @@
+internal import Journaling
+public import Model
+public import Ports
+
+/// The replay of one log directory's journal, together with its consequences for the logs (decision 0346). The broker,
+/// `martlet storage replay-journal` and `martlet migrate check` share this type. All methods block on disk I/O.
+public struct JournalRecovery: Sendable {
+    private let replay: JournalReplay
+    private let fileSystem: any FileSystem
+    /// The entries that may be the only copy of acknowledged records, and that fit no log.
+    private var strandedLogs: [JournalReplay.UnmatchedLog] = []
+    /// The end offset of the stranded entries, by the path of their partition's log.
+    private var strandedEnds: [String: Offset] = [:]
+
+    /// Replays the journal of `directory`.
+    ///
+    /// - Parameters:
+    ///   - directories: All usable log directories of the node.
+    ///   - isDryRun: If true, no file is changed.
+    public init(
+        of directory: String, among directories: [String], isDryRun: Bool = false,
+        on fileSystem: any FileSystem
+    ) throws(LogError) {
+        self.fileSystem = fileSystem
+        replay = try JournalReplay(
+            of: directory, among: directories, isDryRun: isDryRun, on: fileSystem
+        ) {
+            path throws(LogError) in
+            try onDisk { () throws(FileError) in try ManifestHead.read(in: path, on: fileSystem) }
+                .map(ReplayTarget.init)
+        }
+        guard !replay.unmatchedLogs.isEmpty else { return }
+        let recoveryPoints = try checkpoint(.recoveryPoint)
+        let highWatermarks = try checkpoint(.highWatermark)
+        for log in replay.unmatchedLogs {
+            let (name, end) = (log.source.partition, log.offsets.upperBound)
+            let paths = ([directory] + directories).map { PathName.join($0, name.description) }
+            guard let path = paths.first(where: fileSystem.exists) else {
+                // The broker removes a deleted log from the checkpoint files before it removes the log's files.
+                if max(recoveryPoints[name] ?? .zero, highWatermarks[name] ?? .zero) > .zero {
+                    strandedLogs.append(log)
+                }
+                continue
+            }
+            if log.cause == .noManifest {
+                guard recoveryPoints[name] ?? .zero < end,
+                    try mayBelong(path, to: log.source.topicID),
+                    try !ReadOnlyLog(in: path, on: fileSystem).reaches(end)
+                else { continue }
+            }
+            strandedLogs.append(log)
+            strandedEnds[path] = max(strandedEnds[path] ?? .zero, end)
+        }
+    }
+
+    /// Returns the entries of a checkpoint file. A corrupt file has none, and the log loader reports that file.
+    private func checkpoint(_ kind: OffsetCheckpoint.Kind) throws(LogError) -> [TopicPartition:
+        Offset]
+    {
+        do throws(LogError) {
+            return try OffsetCheckpoint(kind, in: replay.directory, on: fileSystem).read()
+        } catch .corruptFile {
+            return [:]
+        } catch {
+            throw error
+        }
+    }
+
+    /// Returns false if the log at `path` has another topic ID.
+    private func mayBelong(_ path: String, to topicID: TopicID) throws(LogError) -> Bool {
+        do throws(LogError) {
+            return try PartitionMetadataFile(in: path, on: fileSystem).read().map { $0 == topicID }
+                ?? true
+        } catch .corruptFile {
+            return true
+        } catch {
+            throw error
+        }
+    }
+
+    /// The partitions whose segments lacked batches that the journal has.
+    public var restoredLogs: [TopicPartition] { replay.restoredLogs }
+
+    /// The files and directories that must be synced before the journal is emptied.
+    public var unsyncedPaths: [SyncPath] { replay.unsyncedPaths }
+
+    /// The reason why the replay could not restore all acknowledged records, or nil if it has restored them.
+    public var problem: String? {
+        if replay.isDamaged { return "the journal is missing or corrupt" }
+        guard let first = strandedLogs.first else { return nil }
+        return
+            "the journal has records of \(strandedLogs.count) partitions, such as \(first.source.partition), "
+            + "that their logs lack and that do not fit those logs"
+    }
+
+    /// Adds the journal's evidence about the log at `path` to the state with which that log is opened.
+    public func addEvidence(aboutLogAt path: String, to state: inout LogCheckpointState) {
+        state.durableEnd = max(state.durableEnd, replay.durableEnds[path] ?? .zero)
+        if let end = strandedEnds[path] { state.lostEnd = max(state.lostEnd ?? .zero, end) }
+        if replay.isDamaged, PathName.parent(of: path) == replay.directory {
+            state.lostEnd = state.lostEnd ?? .zero
+        }
+    }
+
+    /// Syncs `unsyncedPaths` on the calling thread.
+    public func syncRestoredFiles() throws(LogError) {
+        try syncing { () throws(FileError) in
+            for path in unsyncedPaths { try fileSystem.sync(path) }
+        }
+    }
+
+    /// Copies the entries that fit no log into the set-aside store, and returns the store's new entries.
+    public func setAsideStrandedEntries(now: Timestamp, random: () -> UInt64) throws(LogError)
+        -> [SetAsideEntry]
+    {
+        try replay.setAside(strandedLogs, now: now, random: random)
+    }
+}
+
+extension ReplayTarget {
+    fileprivate init(_ head: ManifestHead) {
+        self.init(
+            logID: head.logID.uuid, generation: head.generation,
+            syncedSegment: head.syncedPoint.segment,
+            syncedPosition: head.syncedPoint.position)
+    }
+}

@@ -1,0 +1,135 @@
+internal import Bytes
+public import Journaling
+internal import Model
+public import Ports
+
+/// The batches that a log has appended since its last commit, as entries for the journal.
+public struct JournalCommit: Sendable {
+    /// One entry for each segment.
+    public let entries: [JournalEntry]
+    let end: LogPoint
+    let generation: Int
+
+    /// The size in bytes of the encoded entries.
+    public var encodedSize: Int { entries.reduce(0) { $0 + $1.encodedSize } }
+}
+
+/// The number of commits that a log had prepared for the journal at some time.
+public struct JournalMark: Sendable {
+    let commitCount: Int
+}
+
+/// Commits through the journal of the log directory (decision 0346).
+///
+/// A journaled commit advances the durable offset, but leaves the segment files unsynced. The journal may release the
+/// commit's entries once a later flush has synced those files.
+extension PartitionLog {
+    /// True if only a flush can make the log's changes durable. Replay can restore batches, but it needs a durable
+    /// directory and manifest, and it cannot repeat a truncation.
+    private var needsFlush: Bool {
+        let progress = flushState.journal
+        return flushState.isTruncationUnsynced || flushState.isTopicIDUnsynced
+            || !isDirectoryDurable
+            || progress.synced.undoneWrites < progress.current.undoneWrites
+            || local.manifest.needsSync || !local.manifest.isDurable
+    }
+
+    /// True if a commit has nothing to make durable. The segment files may still be unsynced.
+    public var isCommitted: Bool { durableOffset == logEndOffset && !needsFlush }
+
+    /// Returns the entries that make all appends so far durable, or nil if the owner must use `prepareFlush` instead.
+    /// The owner must not have another commit of this log in flight.
+    public func prepareJournaledCommit() throws(LogError) -> JournalCommit? {
+        var start = local.syncedSpan.end
+        if let journaled = flushState.journal.durablePoint, start.precedes(journaled) {
+            start = journaled
+        }
+        guard isOnDisk, let topicID, start.offset == durableOffset, durableOffset < logEndOffset,
+            !needsFlush,
+            fileSystem.descriptorPressure == .ample
+        else { return nil }
+        let changed = segments[segmentIndex(for: start.segment)...]
+        guard changed.first?.baseOffset == start.segment, !changed.contains(where: \.isMissing),
+            changed.reduce(-start.position, { $0 + $1.size }) < JournalState.commitBytesLimit
+        else { return nil }
+        let head = local.manifest.head
+        let source = JournalEntry.Source(
+            logID: head.logID.uuid, generation: head.generation, topicID: topicID,
+            partition: partition)
+        var entries: [JournalEntry] = []
+        for segment in changed {
+            let from =
+                segment.baseOffset == start.segment ? start : LogPoint(startOf: segment.baseOffset)
+            guard from.position < segment.size else { continue }
+            // The batches were just written, so this read finds them in the page cache.
+            let batches = try segment.file().readExactly(
+                at: Int64(from.position), count: segment.size - from.position)
+            entries.append(
+                JournalEntry(
+                    source: source, segment: from.segment, position: from.position,
+                    offsets: from.offset..<segment.recordsEnd, batches: batches))
+        }
+        guard entries.last?.offsets.upperBound == logEndOffset else { return nil }
+        flushState.journal.current.commits += 1
+        return JournalCommit(
+            entries: entries, end: active.spans.end, generation: flushState.generation)
+    }
+
+    /// Records that the journal has synced the commit. A commit from before a truncation is ignored.
+    public func journaledCommitCompleted(_ commit: JournalCommit) {
+        guard commit.generation == flushState.generation else { return }
+        flushState.journal.durablePoint = commit.end
+        durableOffset = max(durableOffset, commit.end.offset)
+    }
+
+    // MARK: Releasing entries
+
+    /// The mark that covers all commits that this log has prepared for the journal.
+    public var journalMark: JournalMark {
+        JournalMark(commitCount: flushState.journal.current.commits)
+    }
+
+    /// Returns true if the segment files have synced all batches of the commits up to `mark`.
+    public func isSynced(upTo mark: JournalMark) -> Bool {
+        flushState.journal.synced.commits >= mark.commitCount
+    }
+
+    /// Returns the flush after which the journal may release the commits up to `mark`. Returns nil if no flush is
+    /// needed, or if the log could not be closed. The flush also works after the log's directory was renamed.
+    public func prepareRelease(upTo mark: JournalMark) -> FlushRequest? {
+        guard !isSynced(upTo: mark) else { return nil }
+        guard isClosed else { return prepareFlush() }
+        guard let files = flushState.journal.filesAtClose else { return nil }
+        var request = makeFlushRequest(isCheckpoint: false, files: files)
+        // Another log may have this log's former path, so the request must neither sync nor write by path.
+        (request.paths, request.generation) = ([], -1)
+        return request
+    }
+
+    /// Flushes the log if the journal has the only durable copy of some batches. Call this before a new generation
+    /// cancels the log's entries. Blocks on disk I/O.
+    func syncJournaledBatches() throws(LogError) {
+        if flushState.journal.hasUnsyncedCommits { try complete(prepareFlush()) }
+        flushState.journal.durablePoint = nil
+    }
+
+    /// Returns the sync of the head that the last flush has written, or nil if the head is durable. Without that sync,
+    /// the kernel writes the heads of all logs in one burst.
+    public func prepareManifestSync() -> ManifestSync? {
+        guard isOnDisk else { return nil }
+        let request = local.manifest.prepareSync(isCheckpoint: true)
+        return request.paths.isEmpty
+            ? nil : ManifestSync(manifest: local.manifest, request: request)
+    }
+}
+
+/// A sync of a log's manifest without its segments.
+public struct ManifestSync: Sendable {
+    let manifest: ManifestFile
+    let request: ManifestFile.SyncRequest
+
+    public var paths: [SyncPath] { request.paths }
+
+    /// Records that `paths` were synced.
+    public func completed() { manifest.headSynced(request) }
+}

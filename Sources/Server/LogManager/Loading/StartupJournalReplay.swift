@@ -1,0 +1,88 @@
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import ServerCore
+internal import Synchronization
+internal import Telemetry
+
+/// The startup step that replays the journals of all log directories, each on its directory's background thread. It
+/// syncs the restored segments, so that the journals can be emptied once the logs are open.
+final class StartupJournalReplay: Sendable {
+    typealias Results = [(directory: LockedLogDirectory, result: Result<JournalRecovery, LogError>)]
+
+    private let node: Node
+    private let log: Log
+    private let directories: [LockedLogDirectory]
+    private let now: Timestamp
+    private let results: Mutex<[Result<JournalRecovery, LogError>?]>
+    private let finished: @Sendable (Results) -> Void
+
+    /// Creates a step that calls `finished` once, on a background thread.
+    init(
+        of directories: [LockedLogDirectory], node: Node, now: Timestamp,
+        finished: @escaping @Sendable (Results) -> Void
+    ) {
+        self.node = node
+        self.directories = directories
+        self.now = now
+        self.finished = finished
+        log = node.logging.log("storage")
+        results = Mutex(Array(repeating: nil, count: directories.count))
+    }
+
+    func start() {
+        guard !directories.isEmpty else { return finished([]) }
+        for (index, open) in directories.enumerated() {
+            open.handle.background.perform { [self] in
+                do throws(LogError) {
+                    sync(try replay(open.handle), index)
+                } catch {
+                    record(.failure(error), index)
+                }
+            }
+        }
+    }
+
+    private func replay(_ directory: LogDirectoryHandle) throws(LogError) -> JournalRecovery {
+        let recovery = try JournalRecovery(
+            of: directory.path, among: directories.map(\.handle.path), on: node.world.fileSystem)
+        if !recovery.unsyncedPaths.isEmpty {
+            log.info(
+                "journalReplayed",
+                ["directory": directory.path, "restoredLogs": recovery.restoredLogs.count])
+        }
+        if let problem = recovery.problem {
+            log.error(
+                "journalIncomplete",
+                [
+                    "directory": directory.path, "cause": problem,
+                    "remedy": "The affected replicas catch up from other replicas. Check the disk.",
+                ])
+        }
+        for entry in try recovery.setAsideStrandedEntries(now: now, random: node.world.entropy.next)
+        {
+            log.recordsSetAside(entry)
+        }
+        return recovery
+    }
+
+    private func sync(_ recovery: JournalRecovery, _ index: Int) {
+        guard !recovery.unsyncedPaths.isEmpty else { return record(.success(recovery), index) }
+        let handle = directories[index].handle
+        handle.flusher.sync([], paths: recovery.unsyncedPaths, on: node.world.metadataLoop) {
+            [self] failure in
+            handle.background.perform { [self] in
+                record(
+                    failure.map { .failure(.file($0.asSyncFailure)) } ?? .success(recovery), index)
+            }
+        }
+    }
+
+    private func record(_ result: Result<JournalRecovery, LogError>, _ index: Int) {
+        let known = results.withLock { results in
+            results[index] = result
+            return results.compactMap { $0 }
+        }
+        if known.count == directories.count { finished(zip(directories, known).map { ($0, $1) }) }
+    }
+}

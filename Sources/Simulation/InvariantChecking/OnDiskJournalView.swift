@@ -1,0 +1,89 @@
+internal import Bytes
+internal import LogStorage
+internal import Model
+internal import Records
+internal import SimulatedIO
+
+/// The checker's view of the journal entries of one log directory that would survive a power loss. It is updated
+/// incrementally.
+final class OnDiskJournalView {
+    /// A batch in a live group.
+    struct Batch {
+        let groupPosition: Int
+        let view: RecordBatchView
+        let fingerprint: BatchFingerprint
+    }
+
+    private struct LogKey: Hashable {
+        let id: UUID
+        let generation: Int64
+    }
+
+    private let disk: SimulatedDisk
+    private let directory: String
+    /// The journal's file and the version of its durable content at the last refresh.
+    private var source: (file: DiskFile, version: Int)?
+    private var scanner: JournalScanner?
+    /// The batches of each log, in ascending order.
+    private var batches: [LogKey: [Batch]] = [:]
+
+    init(_ disk: SimulatedDisk, _ directory: String) {
+        self.disk = disk
+        self.directory = directory
+    }
+
+    /// Returns the batches that overlap `range` and that replay would write to the log whose manifest has `head`.
+    func batches(ofLogWith head: ManifestHead, in range: Range<Offset>) -> [Batch] {
+        refresh()
+        let all = batches[LogKey(id: head.logID.uuid, generation: head.generation)] ?? []
+        let start = max(head.syncedPoint.offset, range.lowerBound)
+        return Array(
+            all[all.firstIndexAfter { $0.fingerprint.nextOffset > start }...]
+                .prefix { $0.fingerprint.baseOffset < range.upperBound })
+    }
+
+    private func refresh() {
+        guard case .file(let file)? = disk.directory(at: directory)?.durable[JournalFile.name]
+        else {
+            (source, scanner, batches) = (nil, nil, [:])
+            return
+        }
+        guard source?.file !== file || source?.version != file.durableVersion else { return }
+        let content = file.durableContent
+        let header = JournalFile.header(in: content.read(at: 0, count: JournalHeader.blockSize))
+        if source?.file !== file || header?.salt != scanner?.header.salt {
+            (scanner, batches) = (nil, [:])
+        }
+        source = (file, file.durableVersion)
+        guard let header else { return }
+        if header.firstLive != scanner?.header.firstLive {
+            batches = batches.mapValues { $0.filter { $0.groupPosition >= header.firstLive } }
+                .filter { !$1.isEmpty }
+        }
+        var next = JournalScanner(header, from: max(header.firstLive, scanner?.position ?? 0))
+        while let group = next.next(
+            searchesPastDamage: false, read: { content.read(at: $0.lowerBound, count: $0.count) })
+        {
+            for entry in group.entries { add(entry, at: group.position) }
+        }
+        scanner = next
+    }
+
+    private func add(_ entry: JournalEntry, at groupPosition: Int) {
+        let key = LogKey(id: entry.source.logID, generation: entry.source.generation)
+        var sequence = RecordBatchSequence(entry.batches)
+        do throws(RecordBatchError) {
+            while let batch = try sequence.next() {
+                guard batch.baseOffset >= batches[key]?.last?.fingerprint.nextOffset ?? .zero else {
+                    continue
+                }
+                batches[key, default: []].append(
+                    Batch(
+                        groupPosition: groupPosition, view: batch,
+                        fingerprint: BatchFingerprint(batch)))
+            }
+        } catch {
+            // The rest of the entry is not durable as batches, so a check reports those batches as missing.
+        }
+    }
+}

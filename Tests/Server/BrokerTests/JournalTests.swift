@@ -1,0 +1,367 @@
+import Bytes
+import LogStorage
+import Model
+import Ports
+import Records
+import Synchronization
+import Telemetry
+import TestSupport
+import Testing
+
+@testable import LogManager
+@testable import Replicas
+@testable import RequestDispatch
+@testable import ServerCore
+
+/// A broker with one journaled log directory on an in-memory disk. Each log starts with one synced record.
+private struct JournaledBroker {
+    static let topicID = TopicID(UUID(high: 3, low: 4))
+
+    let loop = VirtualLoop()
+    let disk: MemoryFileSystem
+    let handle: LogDirectoryHandle
+    let shard: Shard
+    let scheduler: LogMaintenanceScheduler
+    private(set) var partitions: [Partition] = []
+
+    var partition: Partition { partitions[0] }
+    var log: PartitionLog { partition.log }
+
+    init(logs: Int32 = 1, _ settings: [String] = []) throws {
+        let node = try Node(
+            on: loop, ["replica.high.watermark.checkpoint.interval.ms=3600000"] + settings)
+        disk = try #require(node.world.fileSystem as? MemoryFileSystem)
+        for path in ["/data", "/other"] { try disk.createDirectory(path, withParents: true) }
+        disk.write([], to: "/data/\(MetaProperties.fileName)")
+        try disk.syncDirectory("/")
+        handle = LogDirectoryHandle(
+            id: DirectoryID(UUID(high: 1, low: 2)), path: "/data",
+            flusher: VirtualFlusher(loop, disk),
+            background: VirtualFlusher(loop, disk),
+            journal: Journal(in: "/data", flusher: VirtualFlusher(loop, disk), on: disk))
+        try handle.openJournal(node)
+        shard = Shard(
+            index: 0, loop: loop, node: node, storage: BrokerStorage(directories: [handle]))
+        shard.connect(to: ShardGroup([shard]))
+        scheduler = LogMaintenanceScheduler(
+            node: node, shards: [LoopBound(shard.replicaManager.maintenance, on: loop)],
+            directories: [
+                LockedLogDirectory(directory: try LogDirectory("/data", on: disk), handle: handle)
+            ])
+        scheduler.start()
+        for index in 0..<logs { partitions.append(try addLog(index, id: UInt64(index))) }
+    }
+
+    func addLog(_ index: Int32, id: UInt64) throws -> Partition {
+        let (key, name) = (PartitionKey(Self.topicID, index), TopicPartition("orders", index))
+        let log = try PartitionLog.open(
+            name, topicID: key.topicID, in: handle.path(of: name),
+            newID: LogIdentity(UUID(high: 9, low: id)),
+            on: disk, now: 0)
+        try VirtualReplica.append(0, to: log)
+        try log.flush()
+        shard.replicaManager.placement.adopt(
+            LoadedLog(key: key, log: log, directory: handle, highWatermark: 0))
+        return try #require(shard.replicaManager.partitions[key])
+    }
+
+    /// Appends a batch with one record to each of `partitions`, and runs their commits.
+    func write(_ value: String = "value", to partitions: [Partition]? = nil) throws {
+        for partition in partitions ?? self.partitions {
+            try append(value, to: partition.log)
+            partition.syncIfNeeded()
+        }
+        loop.run(.zero)
+    }
+
+    func append(_ value: String, to log: PartitionLog) throws {
+        var builder = RecordBatchBuilder(RecordBatchBuilder.Options())
+        builder.append(timestamp: 0, key: nil, value: SharedBytes(utf8: value))
+        var batch = try RecordBatchView(try builder.finish())
+        _ = try log.append(&batch, epoch: 0, now: 0)
+    }
+
+    /// Returns the number of file and directory syncs during `body`.
+    func syncs(during body: () throws -> Void) rethrows -> Int {
+        let before = disk.syncs + disk.directorySyncs
+        try body()
+        return disk.syncs + disk.directorySyncs - before
+    }
+
+    /// Lets a round release all groups.
+    func runRound() {
+        handle.journal?.requestRound(on: loop)
+        loop.run(.seconds(1))
+    }
+
+    /// Replays the journal and opens the log at `path`, as a startup does.
+    func recover(_ path: String = "/data/orders-0") throws -> (
+        log: PartitionLog, journal: JournalRecovery
+    ) {
+        let journal = try JournalRecovery(of: "/data", among: ["/data", "/other"], on: disk)
+        var history = LogCheckpointState()
+        journal.addEvidence(aboutLogAt: path, to: &history)
+        let name = TopicPartition("orders", 0)
+        return (
+            try PartitionLog.open(name, topicID: nil, in: path, history: history, on: disk, now: 0),
+            journal
+        )
+    }
+
+    /// Returns the record values of the log at `path`, without the first record, which has no value.
+    func values(in path: String = "/data/orders-0") throws -> [String] {
+        var values: [String] = []
+        var batches: [RecordBatchView] = []
+        try ReadOnlyLog(in: path, on: disk).forEachBatch { batch in
+            batches.append(batch)
+            return true
+        }
+        for batch in batches {
+            var records = try batch.records()
+            while let record = try records.next() {
+                values += record.value?.utf8.map { [$0] } ?? []
+            }
+        }
+        return values
+    }
+
+    /// Simulates a power loss that removes all unsynced bytes of the first segment of the first log.
+    func losePower(keepingBytes size: Int64) throws {
+        disk.crash(keepEverything: true)
+        try disk.open("/data/orders-0/00000000000000000000.log", .readWrite).truncate(to: size)
+    }
+}
+
+@Suite("The journal of a log directory")
+struct JournalTests {
+    // MARK: Commits
+
+    @Test func `one sync makes the small writes of all partitions durable`() throws {
+        let broker = try JournaledBroker(logs: 40)
+        #expect(try broker.syncs { try broker.write() } == 1)
+        #expect(broker.partitions.allSatisfy { $0.log.durableOffset == 2 })
+    }
+
+    @Test func `a large write syncs its segment and is not copied to the journal`() throws {
+        let broker = try JournaledBroker()
+        try broker.write(String(repeating: "x", count: JournalState.commitBytesLimit))
+        #expect(broker.log.durableOffset == 2 && broker.handle.journal?.liveBytes == 0)
+    }
+
+    @Test func `a commit after a failed append syncs its segment`() throws {
+        let broker = try JournaledBroker()
+        broker.disk.writesUntilFull = 0
+        #expect(throws: LogError.self) { try broker.append("lost", to: broker.log) }
+        broker.disk.writesUntilFull = .max
+        var liveBytes: [Int?] = []
+        for _ in 0..<2 {
+            try broker.write()
+            liveBytes.append(broker.handle.journal?.liveBytes)
+        }
+        #expect(liveBytes == [0, 4_096] && broker.log.durableOffset == 3)
+    }
+
+    @Test
+    func `commits sync their segments while the journal is full, and return to it after a round`()
+        throws
+    {
+        let broker = try JournaledBroker(["log.journal.bytes=65536"])
+        let (flusher, metrics) = (
+            try #require(broker.handle.flusher as? VirtualFlusher), broker.shard.context.metrics
+        )
+        flusher.latency = .milliseconds(1)
+        for _ in 0..<17 { try broker.write() }
+        broker.loop.run(.seconds(1))
+        #expect(broker.log.durableOffset == 18 && metrics.journalRejections.value == 1)
+        try broker.write()
+        #expect(metrics.journaledCommits.value == 17)
+    }
+
+    @Test func `a commit syncs its segment if the journal cannot grow on a full disk`() throws {
+        let broker = try JournaledBroker()
+        broker.disk.fault = { operation, path in
+            operation == "write" && path.hasSuffix("journal") ? .noSpace : nil
+        }
+        try broker.write("kept")
+        #expect(broker.log.durableOffset == 2 && !broker.handle.isOffline)
+        broker.disk.crash()
+        #expect(try broker.values() == ["kept"])
+    }
+
+    @Test(arguments: ["journal", ".log"])
+    func `a failed sync takes the directory offline and releases no group`(suffix: String) throws {
+        let broker = try JournaledBroker()
+        try broker.write("kept")
+        broker.disk.fault = { operation, path in
+            operation == "sync" && path.hasSuffix(suffix) ? .failed : nil
+        }
+        broker.runRound()
+        #expect(broker.handle.isOffline && broker.handle.journal?.liveBytes == 4_096)
+    }
+
+    // MARK: Rounds and checkpoints
+
+    @Test func `a checkpoint of many logs runs in small batches with pauses`() throws {
+        let broker = try JournaledBroker(logs: 40)
+        try broker.write()
+        broker.shard.replicaManager.maintenance.begin(.checkpoints)
+        var counts: [Int] = []
+        for _ in 0..<3 {
+            broker.loop.run(.milliseconds(counts.isEmpty ? 50 : 100))
+            counts.append(broker.partitions.count { $0.log.recoveryPoint == 2 })
+        }
+        #expect(counts == [16, 32, 40])
+    }
+
+    @Test func `a round syncs a log that was renamed after its commit`() throws {
+        let broker = try JournaledBroker()
+        try broker.write("first")
+        try broker.log.roll(now: 0)
+        try broker.write("second")
+        let path = try #require(try broker.log.renameForDeletion(UUID(high: 1, low: 1)))
+        try broker.disk.syncDirectory("/data")
+        broker.runRound()
+        #expect(broker.handle.journal?.liveBytes == 0 && !broker.disk.exists("/data/orders-0"))
+        broker.disk.crash()
+        #expect(try broker.values(in: path) == ["first", "second"])
+    }
+
+    @Test func `a clean shutdown empties the journal`() throws {
+        let broker = try JournaledBroker()
+        try broker.write()
+        broker.scheduler.closeLogs(epoch: 5) {}
+        broker.loop.run(.seconds(1))
+        #expect(
+            broker.handle.journal?.liveBytes == 0
+                && broker.disk.exists("/data/\(CleanShutdownFile.name)"))
+    }
+
+    // MARK: Replay
+
+    @Test func `replay restores the segments that were rolled without any sync`() throws {
+        for count in 1...8 {
+            let broker = try JournaledBroker()
+            let values = (0..<count).map { String(repeating: "\($0)", count: 700) }
+            for value in values {
+                try broker.append(value, to: broker.log)
+                #expect(try broker.syncs { try broker.log.roll(now: 0) } == 0)
+                try broker.write("after")
+            }
+            broker.disk.crash()
+            #expect(try broker.recover().log.health.isWhole)
+            #expect(try broker.values() == values.flatMap { [$0, "after"] })
+        }
+    }
+
+    @Test func `a truncation keeps the journaled records below it and cancels those above it`()
+        throws
+    {
+        let broker = try JournaledBroker()
+        for value in ["kept", "removed", "also removed"] { try broker.write(value) }
+        try broker.log.truncate(to: 2, now: 0)
+        let flushed = broker.log.journalMark
+        #expect(broker.log.isSynced(upTo: flushed))
+        for value in ["new", "newer"] { try broker.write(value) }
+        broker.disk.crash()
+        #expect(try broker.recover().log.health.isWhole)
+        #expect(try broker.values() == ["kept", "new", "newer"])
+    }
+
+    @Test func `replay does not recreate a segment that retention has removed`() throws {
+        let broker = try JournaledBroker()
+        try broker.write("expired")
+        try broker.log.roll(now: 0)
+        try broker.write("kept")
+        try broker.log.advanceLogStart(to: 2)
+        try broker.log.deleteSegmentsBelowStart()?.perform(on: broker.disk)
+        try broker.disk.syncDirectory("/data/orders-0")
+        broker.disk.crash()
+        #expect(try broker.recover().log.health.isWhole)
+        #expect(try broker.values() == ["kept"])
+    }
+
+    @Test(arguments: [true, false])
+    func `the entries of a deleted log never reach a new log of the same partition`(isRemoved: Bool)
+        throws
+    {
+        let broker = try JournaledBroker()
+        let size = broker.log.size
+        try broker.write("old")
+        let path = try #require(try broker.log.renameForDeletion(UUID(high: 1, low: 1)))
+        try broker.disk.open("\(path)/00000000000000000000.log", .readWrite).truncate(to: size)
+        if isRemoved { try broker.disk.removeTree(path) }
+        _ = try broker.addLog(0, id: 77)
+        let (log, journal) = try broker.recover()
+        #expect(log.health.isWhole && log.logEndOffset == 1 && journal.problem == nil)
+        #expect(try broker.values(in: path) == (isRemoved ? [] : ["old"]))
+    }
+
+    @Test func `replay finds a log that an operator has moved to another log directory`() throws {
+        let broker = try JournaledBroker()
+        let size = broker.log.size
+        try broker.write("kept")
+        try broker.losePower(keepingBytes: size)
+        try broker.disk.createDirectory("/other/orders-0", withParents: false)
+        for name in broker.disk.names("/data/orders-0") {
+            broker.disk.write(
+                broker.disk.contents("/data/orders-0/\(name)") ?? [], to: "/other/orders-0/\(name)")
+        }
+        try broker.disk.removeTree("/data/orders-0")
+        #expect(try broker.recover("/other/orders-0").log.logEndOffset == 2)
+    }
+
+    @Test(arguments: [true, false])
+    func `entries without a manifest are set aside only if the log lacks their offsets`(
+        isLost: Bool
+    ) throws {
+        let broker = try JournaledBroker()
+        let size = broker.log.size
+        for value in ["first", "second"] { try broker.write(value) }
+        try broker.losePower(keepingBytes: isLost ? size : broker.log.size)
+        try broker.disk.remove("/data/orders-0/\(PartitionLog.manifestName)")
+        let (log, journal) = try broker.recover()
+        #expect(log.health.isIncomplete == isLost && (journal.problem != nil) == isLost)
+        let store = SetAsideStore(in: "/data", on: broker.disk)
+        let copies = try journal.setAsideStrandedEntries(now: 0) { 1 }.map {
+            try broker.values(in: store.logPath(of: $0))
+        }
+        #expect(copies == (isLost ? [["first", "second"]] : []))
+    }
+
+    @Test func `replay does not overwrite other valid batches`() throws {
+        let broker = try JournaledBroker()
+        let size = broker.log.size
+        try broker.write("journaled")
+        try broker.losePower(keepingBytes: size)
+        let continued = try PartitionLog.open(
+            broker.partition.name, topicID: nil, in: "/data/orders-0", on: broker.disk, now: 0)
+        try broker.append("different", to: continued)
+        let (log, journal) = try broker.recover()
+        #expect(log.health.isIncomplete && journal.problem != nil)
+        #expect(try broker.values() == ["different"])
+    }
+
+    @Test(arguments: [(1, true), (2, false)])
+    func `a corrupt group makes the logs incomplete unless it is the newest group`(
+        group: Int, isLoss: Bool
+    ) throws {
+        let broker = try JournaledBroker()
+        for _ in 0..<2 { try broker.write() }
+        broker.disk.crash(keepEverything: true)
+        try broker.disk.open("/data/\(JournalFile.name)", .readWrite).write(
+            [[0xFF]], at: Int64(group * 4_096 + 20))
+        #expect(try broker.recover().log.health.isIncomplete == isLoss)
+    }
+
+    @Test
+    func `a missing journal makes the logs incomplete only if the registration file mentions it`()
+        throws
+    {
+        let broker = try JournaledBroker()
+        try broker.disk.remove("/data/\(JournalFile.name)")
+        #expect(try broker.recover().log.health.isWhole)
+        let registration = RegistrationFile(in: "/data", on: broker.disk)
+        try registration.write(StoredRegistration(7), [broker.handle])
+        #expect(try broker.recover().log.health.isIncomplete && registration.read()?.epoch == 7)
+    }
+}
