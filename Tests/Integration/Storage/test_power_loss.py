@@ -1,8 +1,10 @@
-"""Simulates power loss by shutting down ext4 under load, so that only synced data remains after remounting."""
+"""Simulates power loss by shutting down a file system under load, so that only synced data remains after remounting."""
 
 import fcntl
+import json
 import os
 import random
+import shutil
 import struct
 import subprocess
 import time
@@ -11,11 +13,11 @@ import unittest
 from confluent_kafka import KafkaException, Producer
 
 from support.checker import Load, check
-from support.cluster import Cluster
+from support.cluster import Cluster, run
 from support.storage.compacted import KeyedLoad, newest_on_disk, wait_for_name
 from support.storage.small_disk import SKIP_REASON, SmallDisk
 
-# The EXT4_IOC_SHUTDOWN ioctl, and its flag that skips flushing the journal.
+# The shutdown ioctl of ext4 and XFS, and its flag that skips flushing the file system's journal.
 SHUTDOWN = 0x8004587D
 NO_LOG_FLUSH = 2
 
@@ -228,3 +230,101 @@ class PowerLoss(unittest.TestCase):
         while len(admin.list_topics(topic, timeout=10).topics[topic].partitions[0].isrs) < 3:
             self.assertLess(time.monotonic(), deadline, "a replica does not catch up")
             time.sleep(0.05)
+
+
+@unittest.skipIf(SKIP_REASON, SKIP_REASON)
+class JournalPowerLoss(unittest.TestCase):
+    """A single node has no replica that could repair its logs, so only its journal protects the recent records."""
+
+    PARTITIONS = 24
+
+    def begin(self, file_system="ext4", **settings):
+        self.cluster = Cluster(1, **settings)
+        self.node = self.cluster.nodes[1]
+        self.addCleanup(self.cluster.stop)
+        self.disk = Power(self.node.properties["log.dirs"], mebibytes=512, file_system=file_system)
+        self.addCleanup(self.disk.unmount)
+        self.cluster.start()
+        self.cluster.create_topic("orders", self.PARTITIONS, segment_ms=700)
+        load = Load(self.cluster.bootstrap, "orders", self.PARTITIONS, name="p" * 200, rate=600, log_level=0)
+        self.addCleanup(load.abandon)
+        return load.start()
+
+    def wait_for_journaled_commits(self, load):
+        """Waits until each partition has made a commit after its first commit, which is never journaled."""
+        for _ in range(3):
+            load.wait_each_partition(timeout=60)
+
+    def lose_power(self):
+        self.disk.lose()
+        self.node.kill()
+        self.disk.restore()
+
+    def restart(self):
+        self.node.start()
+        self.node.wait_ready()
+
+    def journal_findings(self):
+        """Returns the severities of the findings that `migrate check` reports about the journal."""
+        report = json.loads(run("migrate", "check", "--json", "--config", self.node.config, check=False).stdout)
+        return [finding["severity"] for finding in report["findings"] if finding["check"] == "journal"]
+
+    def assert_survives_power_losses(self, file_system):
+        # The ring wraps about twice a second.
+        load = self.begin(file_system, log_journal_bytes=512 << 10)
+        rng = random.Random(5)
+        for _ in range(4):
+            self.wait_for_journaled_commits(load)
+            load.wait_acknowledged(rng.randrange(1, 800), timeout=60)
+            self.lose_power()
+            self.restart()
+        load.stop()
+        self.assertEqual(load.failed, [])
+        check(self.cluster.bootstrap, [load])
+        text = self.node.tail(1_000_000)
+        self.assertRegex(text, r"journalReplayed .*restoredLogs=[1-9]")
+        self.assertNotRegex(text, r"journalIncomplete|logCorrupt")
+
+    def test_journaled_records_survive_power_loss_on_ext4(self):
+        self.assert_survives_power_losses("ext4")
+
+    @unittest.skipUnless(shutil.which("mkfs.xfs"), "mkfs.xfs is not installed")
+    def test_journaled_records_survive_power_loss_on_xfs(self):
+        self.assert_survives_power_losses("xfs")
+
+    def test_replay_journal_restores_the_segments_that_kafka_would_read(self):
+        load = self.begin()
+        self.wait_for_journaled_commits(load)
+        self.node.kill()
+        self.assertEqual(self.journal_findings(), [], "a killed node has all records in its segments")
+        self.restart()
+        self.wait_for_journaled_commits(load)
+        load.stop()
+        refused = run("storage", "replay-journal", "-c", self.node.config, check=False)
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn("in use by a running node", refused.stderr)
+        self.lose_power()
+        self.assertEqual(self.journal_findings(), ["error"])
+        replayed = run("storage", "replay-journal", "-c", self.node.config)
+        self.assertRegex(replayed.stdout, r"restored records in [1-9]")
+        # The command must have synced the segments. It has emptied the journal, so the next start replays nothing.
+        self.disk.lose()
+        self.disk.restore()
+        self.assertEqual(self.journal_findings(), [])
+        replays = self.node.tail(1_000_000).count("journalReplayed")
+        self.restart()
+        check(self.cluster.bootstrap, [load])
+        self.assertEqual(self.node.tail(1_000_000).count("journalReplayed"), replays)
+
+    def test_a_journal_that_is_missing_after_power_loss_is_reported(self):
+        load = self.begin()
+        self.wait_for_journaled_commits(load)
+        load.stop()
+        self.lose_power()
+        os.remove(os.path.join(self.disk.directory, ".martlet_journal"))
+        self.assertEqual(self.journal_findings(), ["error"])
+        refused = run("storage", "replay-journal", "-c", self.node.config, check=False)
+        self.assertEqual(refused.returncode, 1)
+        self.assertIn("the journal is missing or corrupt", refused.stderr)
+        self.restart()
+        self.assertRegex(self.node.tail(1_000_000), r"journalIncomplete .*missing or corrupt")

@@ -1,6 +1,7 @@
 internal import Configuration
 internal import Diagnostics
 internal import LogStorage
+internal import Model
 internal import Networking
 internal import Platform
 internal import Ports
@@ -56,6 +57,8 @@ struct NodeFileInspector: Sendable {
                     remedy: "correct --bootstrap-server or --config"))
         }
         findings += node.logDirectories.filter(host.fileSystem.exists).flatMap(messageFormats)
+        let logDirectories = node.logDirectories.filter(host.fileSystem.exists)
+        findings += logDirectories.compactMap { journalFinding(in: $0, among: logDirectories) }
         // The startup checks stop at their first error, which would repeat one of the errors above.
         guard !findings.contains(where: { $0.severity == .error }) else { return findings }
         return findings + startupFindings(of: node)
@@ -130,6 +133,41 @@ struct NodeFileInspector: Sendable {
                     evidence: "\(error)",
                     remedy: "run the check as the user that owns the directory")
             ]
+        }
+    }
+
+    /// Returns an error if a stopped Martlet node has records that are only in its journal, which Kafka does not read.
+    private func journalFinding(in directory: String, among directories: [String]) -> HealthFinding?
+    {
+        let fileSystem = host.fileSystem
+        func lastWrite() throws(LogError) -> Timestamp? {
+            try JournalFile.modificationTime(in: directory, on: fileSystem)
+        }
+        do throws(LogError) {
+            let before = try lastWrite()
+            let recovery = try JournalRecovery(
+                of: directory, among: directories, isDryRun: true, on: fileSystem)
+            // The files of a running node change during the check, and its segments have all records.
+            guard try lastWrite() == before else { return nil }
+            if let problem = recovery.problem {
+                return HealthFinding(
+                    .error, "journal", "The logs in \(directory) may lack acknowledged records.",
+                    evidence: problem,
+                    remedy:
+                        "start Martlet, wait until its replicas are in sync, and stop it with SIGTERM"
+                )
+            }
+            guard !recovery.restoredLogs.isEmpty else { return nil }
+            return HealthFinding(
+                .error, "journal", "Kafka would not find the newest records in \(directory).",
+                evidence:
+                    "they are only in the journal: \(StopSafety.examples(recovery.restoredLogs))",
+                remedy: "run martlet storage replay-journal -c \(path)")
+        } catch {
+            return HealthFinding(
+                .warning, "not-checked", "The journal in \(directory) could not be checked.",
+                evidence: "\(error)",
+                remedy: "run the check as the user that owns the directory")
         }
     }
 

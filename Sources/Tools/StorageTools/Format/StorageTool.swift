@@ -16,7 +16,8 @@ package enum StorageTool: Tool {
     package static let summary =
         "Format or inspect the log directories of a node, or recover the quorum."
     package static let synopsis =
-        "(info | format | version-mapping | feature-dependencies | random-uuid | recover-quorum | accept-loss)"
+        "(info | format | version-mapping | feature-dependencies | random-uuid | recover-quorum "
+        + "| accept-loss | replay-journal)"
     package static let maxPositionals = 1
     package static let lastValueWins = true
     package static let helpExitCode: Int32 = ExitCode.success
@@ -70,6 +71,10 @@ package enum StorageTool: Tool {
         case "accept-loss":
             return try AcceptLossCommand(
                 node: try nodeConfiguration(arguments, host), arguments: arguments, host: host
+            ).run()
+        case "replay-journal":
+            return try ReplayJournalCommand(
+                node: try nodeConfiguration(arguments, host), host: host
             ).run()
         case "version-mapping":
             for line in try FeatureLevels.versionMapping(arguments) { host.output.line(line) }
