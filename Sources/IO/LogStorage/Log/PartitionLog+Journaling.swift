@@ -118,8 +118,10 @@ extension PartitionLog {
     public func prepareManifestSync() -> ManifestSync? {
         guard isOnDisk else { return nil }
         let request = local.manifest.prepareSync(isCheckpoint: true)
-        return request.paths.isEmpty
-            ? nil : ManifestSync(manifest: local.manifest, request: request)
+        guard request.isNeeded else { return nil }
+        let entry: [SyncPath] = request.includesDirectory ? [.directory(directory)] : []
+        return ManifestSync(
+            manifest: local.manifest, request: request, paths: [.file(local.manifest.path)] + entry)
     }
 }
 
@@ -128,7 +130,7 @@ public struct ManifestSync: Sendable {
     let manifest: ManifestFile
     let request: ManifestFile.SyncRequest
 
-    public var paths: [SyncPath] { request.paths }
+    public let paths: [SyncPath]
 
     /// Records that `paths` were synced.
     public func completed() { manifest.headSynced(request) }
