@@ -17,7 +17,7 @@ struct MidLogCorruptionTests {
             if value == 5, isRolled { try test.log.roll(now: 0) }
             try test.append([value], size: 200, time: Int64(value) * 1000)
         }
-        if isSynced { try test.log.complete(test.log.prepareFlush()) }
+        if isSynced { try test.log.flush() }
         return test
     }
 

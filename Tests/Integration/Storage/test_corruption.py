@@ -425,16 +425,21 @@ class Corruption(unittest.TestCase):
             self.assertEqual(os.path.getsize(path), len(whole))
         output = re.search(r"\((truncate -s \d+ .*?)\)", node.tail(5)).group(1)
         topics = ("topics", "--bootstrap-server", self.cluster.bootstrap, "--list")
-        # Restore a backup whose last write is torn.
+        # Restore a backup whose last write is torn. The present manifest shows that this write was synced.
+        manifest = os.path.join(directory, re.search(r"delete the hidden file (\S+)", node.tail(5)).group(1))
         with open(path, "wb") as file:
             file.write(whole[:-1])
+        node.start()
+        self.assertEqual(node.process.wait(20), 1)
+        os.remove(manifest)
         node.start()
         node.wait_ready()
         self.assertEqual(run(*topics).stdout.split(), ["orders", "states"])
         self.assertEqual(node.terminate(), 0)
-        # Without a backup, run the truncate command from the error message.
+        # Without a backup, follow the instructions of the error message.
         flip(path, whole.index(b"orders"))
         subprocess.run(output.split(), check=True)
+        os.remove(manifest)
         node.start()
         node.wait_ready()
         self.assertEqual(run(*topics).stdout.split(), [])

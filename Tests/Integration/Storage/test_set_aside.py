@@ -133,9 +133,13 @@ class MetadataRollback(SetAsideCase):
         self.assertIn("contains cluster metadata", refused.stderr)
 
 
+# The journal would restore the damaged batches before recovery reads them.
+NO_JOURNAL = {**NO_CHECKPOINTS, "log_journal_bytes": 0}
+
+
 class Recovery(SetAsideCase):
     def test_a_flipped_bit_in_any_header_field_costs_no_record_with_one_replica(self):
-        [node] = self.begin(1, **NO_CHECKPOINTS)
+        [node] = self.begin(1, **NO_JOURNAL)
         # The byte positions are in the base offset, length, leader epoch, magic, CRC, attributes, last offset delta,
         # timestamp, producer ID and record count.
         cases = {
@@ -158,7 +162,7 @@ class Recovery(SetAsideCase):
         self.assertEqual(committed_entries(node), 0)
 
     def test_a_destroyed_header_or_a_flipped_record_bit_costs_only_that_batch_with_one_replica(self):
-        [node] = self.begin(1, **NO_CHECKPOINTS)
+        [node] = self.begin(1, **NO_JOURNAL)
         for topic in "header", "record":
             self.create(topic, "1")
             write(self.bootstrap, topic, range(300), 10_000)
@@ -178,7 +182,7 @@ class Recovery(SetAsideCase):
             node.kill()
 
     def test_a_replica_fetches_a_corrupt_batch_from_the_new_leader_before_it_rejoins_the_isr(self):
-        _, damaged, intact = self.begin(3, controllers=1, **NO_CHECKPOINTS)
+        _, damaged, intact = self.begin(3, controllers=1, **NO_JOURNAL)
         self.create("orders", "2:3")
         write(self.bootstrap, "orders", range(30), 1000)
         damaged.kill()
@@ -193,7 +197,7 @@ class Recovery(SetAsideCase):
         self.assertNotRegex(damaged.tail(1000), "corruptBatchSkipped|batchHeaderRepaired")
 
     def test_corrupt_fields_outside_the_checksum_in_the_last_batches_cost_no_record(self):
-        _, damaged, intact = self.begin(3, controllers=1, **NO_CHECKPOINTS)
+        _, damaged, intact = self.begin(3, controllers=1, **NO_JOURNAL)
         # Each case is a byte position in the base offset or in the leader epoch, and the bits to flip there.
         cases = {"offset": (7, 0x02), "high-epoch": (13, 0x01), "low-epoch": (15, 0x20)}
         topics = {
