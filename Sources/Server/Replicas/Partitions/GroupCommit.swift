@@ -1,6 +1,6 @@
 internal import Bytes
 internal import LogManager
-internal import LogStorage
+package import LogStorage
 internal import Model
 internal import Ports
 internal import ServerCore
@@ -23,6 +23,7 @@ final class GroupCommit {
         case syncingAndWritten
     }
 
+    private typealias DirectCommit = (partition: Partition, request: PartitionSyncRequest)
     private typealias JournaledCommit = (
         partition: Partition, log: PartitionLog, commit: JournalCommit
     )
@@ -146,10 +147,10 @@ final class GroupCommit {
     // MARK: Direct commits
 
     private func commitDirectly(_ partitions: [Partition], in directory: LogDirectoryHandle) {
-        var group: [PartitionSyncRequest] = []
+        var group: [DirectCommit] = []
         for partition in partitions {
             if let ticket = partition.log.prepareFlush() {
-                group.append(PartitionSyncRequest(partition, partition.log, ticket))
+                group.append((partition, PartitionSyncRequest(partition, partition.log, ticket)))
             } else {
                 commitEnded(of: partition, in: directory)
             }
@@ -157,67 +158,35 @@ final class GroupCommit {
         guard !group.isEmpty else { return }
         let began = loop.now
         let bound = LoopBound((self, group, directory), on: loop)
-        directory.flusher.sync(group.map(\.ticket), on: loop) { failure in
+        directory.flusher.sync(group.map(\.request.ticket), on: loop) { failure in
             let (commit, group, directory) = bound.take()
             commit.complete(group, directory, failure, began: began)
         }
     }
 
     private func complete(
-        _ group: [PartitionSyncRequest], _ directory: LogDirectoryHandle, _ failure: FileError?,
+        _ group: [DirectCommit], _ directory: LogDirectoryHandle, _ failure: FileError?,
         began: Instant
     ) {
         context.metrics.recordSync(files: group.count, latency: loop.now - began, at: loop.now)
-        for request in group { commitEnded(of: request.partition, in: directory) }
-        guard !PartitionSyncRequest.complete(group, failure, in: directory) else { return }
-        for request in group where !request.log.isClosed && !request.partition.isOffline {
-            add(request.partition)
+        for (partition, _) in group { commitEnded(of: partition, in: directory) }
+        guard !PartitionSyncRequest.complete(group.map(\.request), failure, in: directory) else {
+            return
+        }
+        for (partition, request) in group where !request.log.isClosed && !partition.isOffline {
+            add(partition)
         }
     }
 }
 
-/// The sync request of one partition.
-struct PartitionSyncRequest {
-    let partition: Partition
-    let ticket: FlushRequest
-    let log: PartitionLog
-
-    init(_ partition: Partition, _ log: PartitionLog, _ ticket: FlushRequest) {
-        self.partition = partition
-        self.ticket = ticket
-        self.log = log
-    }
-
-    /// True if the log was deleted or its replica moved to another directory.
-    private var isLogClosed: Bool { log.isClosed }
-
-    /// Reports the result of a sync to the partitions of `group`. Returns false if the caller must sync them again.
-    ///
-    /// The sync fails with `notFound` if a log was deleted or moved while its directory entries were waiting to be
-    /// synced. This is not a failure of the log directory.
-    static func complete(_ group: [Self], _ failure: FileError?, in directory: LogDirectoryHandle)
-        -> Bool
-    {
-        if failure?.kind == .notFound,
-            group.contains(where: { $0.isLogClosed && !$0.ticket.paths.isEmpty })
-        {
-            return false
-        }
-        for request in group { request.complete(failure, in: directory) }
-        return true
-    }
-
-    private func complete(_ failure: FileError?, in directory: LogDirectoryHandle) {
-        if let failure {
-            partition.syncFailed(failure, in: directory)
-            return
-        }
+extension Partition: FlushableReplica {
+    package func flushCompleted(_ ticket: FlushRequest, of log: PartitionLog) {
         let logStart = log.durableLogStartOffset
         log.flushCompleted(ticket)
         // The replica may have moved to another directory in the meantime. All its records are already durable there.
-        guard partition.log === log else { return }
+        guard self.log === log else { return }
         // Use the log's durable offset rather than the flush request's, because the log may have been truncated since.
-        partition.acknowledged(upTo: log.durableOffset)
-        if log.durableLogStartOffset > logStart { partition.logStartBecameDurable() }
+        acknowledged(upTo: log.durableOffset)
+        if log.durableLogStartOffset > logStart { logStartBecameDurable() }
     }
 }

@@ -2,7 +2,7 @@ internal import Bytes
 package import LogManager
 package import LogStorage
 package import Model
-internal import Ports
+package import Ports
 package import Replication
 package import ServerCore
 internal import Telemetry
@@ -389,7 +389,7 @@ package final class Partition {
     }
 
     /// Fails the log directory after any sync error, even a full disk, because written data may have been lost.
-    func syncFailed(_ error: FileError, in directory: LogDirectoryHandle) {
+    package func syncFailed(_ error: FileError, in directory: LogDirectoryHandle) {
         replicaManager.failDirectory(directory, .file(error), name)
     }
 

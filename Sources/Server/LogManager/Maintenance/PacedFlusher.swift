@@ -1,17 +1,16 @@
-internal import LogManager
-internal import LogStorage
+package import LogStorage
 internal import Model
 internal import Ports
-internal import ServerCore
+package import ServerCore
 
 /// The background flushes of one event loop's logs in one log directory: checkpoints, and the flushes that let the
 /// journal release its groups. A pass flushes its logs in batches, at the `FlushPace` that the journal requires, so
 /// that the disk stays responsive for commits (decision 0345). Passes run one at a time, in order.
-final class PacedFlusher {
+package final class PacedFlusher {
     private enum Job {
-        case checkpoint(Partition)
+        case checkpoint(any FlushableReplica)
         /// Syncs the batches that a log has submitted to the journal, which end at `mark`.
-        case release(Partition, PartitionLog, upTo: JournalMark)
+        case release(any FlushableReplica, PartitionLog, upTo: JournalMark)
     }
 
     private struct Pass {
@@ -32,23 +31,23 @@ final class PacedFlusher {
     private var loop: any EventLoop { context.loop }
     private var passes: [Pass] = []
     /// The logs that have submitted a commit to the journal since the last round began.
-    private var journaled: [(partition: Partition, log: PartitionLog)] = []
+    private var journaled: [(partition: any FlushableReplica, log: PartitionLog)] = []
     private var journaledIDs: Set<ObjectIdentifier> = []
 
-    init(of directory: LogDirectoryHandle, context: ShardContext) {
+    package init(of directory: LogDirectoryHandle, context: ShardContext) {
         self.directory = directory
         self.context = context
     }
 
     /// Includes the partition's log in the next round. Call this before the log's commit is submitted to the journal.
-    func addJournaledLog(of partition: Partition, _ log: PartitionLog) {
+    package func addJournaledLog(of partition: any FlushableReplica, _ log: PartitionLog) {
         guard journaledIDs.insert(ObjectIdentifier(log)).inserted else { return }
         journaled.append((partition, log))
         directory.flusher.addDeferredFiles(1)
     }
 
     /// Flushes the logs that have submitted commits to the journal, including the logs that were closed since.
-    func flushJournaledLogs(_ done: @escaping (_ isFlushed: Bool) -> Void) {
+    package func flushJournaledLogs(_ done: @escaping (_ isFlushed: Bool) -> Void) {
         let logs = journaled.map {
             (partition: $0.partition, log: $0.log, mark: $0.log.journalMark)
         }
@@ -61,7 +60,7 @@ final class PacedFlusher {
     }
 
     /// Checkpoints the logs of `partitions`, so that recovery does not have to validate them.
-    func checkpoint(_ partitions: [Partition], _ done: @escaping () -> Void) {
+    package func checkpoint(_ partitions: [any FlushableReplica], _ done: @escaping () -> Void) {
         add(partitions.map(Job.checkpoint), done)
     }
 

@@ -1,0 +1,57 @@
+package import LogStorage
+package import Ports
+
+/// A replica whose log is synced by a commit or by a `PacedFlusher`. All members are used on the replica's event loop.
+package protocol FlushableReplica: AnyObject {
+    var log: PartitionLog { get }
+    var directory: LogDirectoryHandle { get }
+    var isOffline: Bool { get }
+    /// Handles an error from preparing a flush.
+    func storageFailed(_ error: LogError)
+    /// Takes the log directory offline.
+    func syncFailed(_ error: FileError, in directory: LogDirectoryHandle)
+    /// Applies a completed flush. `log` may be a former log of the replica.
+    func flushCompleted(_ ticket: FlushRequest, of log: PartitionLog)
+}
+
+/// The sync request of one partition.
+package struct PartitionSyncRequest {
+    let partition: any FlushableReplica
+    package let ticket: FlushRequest
+    package let log: PartitionLog
+
+    package init(_ partition: any FlushableReplica, _ log: PartitionLog, _ ticket: FlushRequest) {
+        self.partition = partition
+        self.ticket = ticket
+        self.log = log
+    }
+
+    /// True if the log was deleted or its replica moved to another directory.
+    private var isLogClosed: Bool { log.isClosed }
+
+    /// Reports the result of a sync to the partitions of `group`. Returns false if the caller must sync them again.
+    ///
+    /// The sync fails with `notFound` if a log was deleted or moved while its directory entries were waiting to be
+    /// synced. This is not a failure of the log directory.
+    package static func complete(
+        _ group: [Self], _ failure: FileError?, in directory: LogDirectoryHandle
+    )
+        -> Bool
+    {
+        if failure?.kind == .notFound,
+            group.contains(where: { $0.isLogClosed && !$0.ticket.paths.isEmpty })
+        {
+            return false
+        }
+        for request in group { request.complete(failure, in: directory) }
+        return true
+    }
+
+    private func complete(_ failure: FileError?, in directory: LogDirectoryHandle) {
+        if let failure {
+            partition.syncFailed(failure, in: directory)
+            return
+        }
+        partition.flushCompleted(ticket, of: log)
+    }
+}
