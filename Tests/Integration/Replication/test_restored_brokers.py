@@ -80,7 +80,8 @@ class DamagedHeaders(DedicatedControllerTest):
     """A flipped bit in a field without a checksum makes the log of a stale replica look longer than the intact logs."""
 
     def check_that_an_intact_replica_leads(self, flipped_byte, batches):
-        self.start_cluster(3, **LONG_TIMEOUT)
+        # The journal would repair the flipped bits.
+        self.start_cluster(3, broker_settings={"log.journal.bytes": 0}, **LONG_TIMEOUT)
         self.tool("topics", "--create", "--topic", "t", "--replica-assignment", "1:2:3")
         self.tool("configs", "--alter", "--topic", "t", "--add-config", "min.insync.replicas=2")
         values = [b"%02d" % number for number in range(40)]

@@ -14,7 +14,10 @@ from support.connect.databases import eventually
 
 MIB = 1 << 20
 STORE = "__cluster_metadata-1.set-aside-stray"
+# These settings leave a killed node's records above the recovery point, and only in their segments. The journal would
+# repair the damage that a test causes.
 NO_CHECKPOINTS = {
+    "log_journal_bytes": 0,
     "replica_high_watermark_checkpoint_interval_ms": 3_600_000,
     "log_flush_offset_checkpoint_interval_ms": 3_600_000,
 }
