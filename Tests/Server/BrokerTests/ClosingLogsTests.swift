@@ -81,7 +81,9 @@ struct ClosingLogsTests {
                 name, topicID: nil, in: path, history: contents.checkpointState(of: name), on: disk,
                 now: 0)
             #expect(log.logEndOffset == 1)
-            #expect(log.recoveryReport == LogRecoveryReport())
+            var expected = LogRecoveryReport()
+            expected.branches = [.cleanShutdownTrusted]
+            #expect(log.recoveryReport == expected)
         }
     }
 

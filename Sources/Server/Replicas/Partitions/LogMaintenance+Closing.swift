@@ -67,17 +67,26 @@ extension LogMaintenance {
         }
         for directory in replicaManager.storage.directories {
             guard let group = groups[directory.id] else { continue }
-            let bound = LoopBound((group, ended), on: context.loop)
-            directory.flusher.sync(group.map(\.ticket), on: context.loop) { failure in
-                let (group, ended) = bound.take()
-                for (partition, ticket) in group {
-                    if let failure {
-                        partition.syncFailed(failure, in: directory)
-                    } else {
-                        partition.log.flushCompleted(ticket)
-                    }
+            let loop = context.loop
+            let bound = LoopBound((group, ended), on: loop)
+            directory.flusher.sync(group.map(\.ticket), on: loop) { failure in
+                var manifests: [SyncPath] = []
+                for (partition, ticket) in bound.take().0 where failure == nil {
+                    let (log, claimed) = (partition.log, partition.log.manifestHead)
+                    log.flushCompleted(ticket)
+                    guard log.manifestHead != claimed else { continue }
+                    manifests.append(.file("\(log.directory)/\(PartitionLog.manifestName)"))
                 }
-                ended()
+                let finish: @Sendable (FileError?) -> Void = { failure in
+                    let (group, ended) = bound.take()
+                    if let failure { group[0].partition.syncFailed(failure, in: directory) }
+                    ended()
+                }
+                guard !manifests.isEmpty else { return finish(failure) }
+                // A manifest can claim the last batches only after their sync. A full disk may have left no manifest.
+                directory.flusher.sync([], paths: manifests, on: loop) {
+                    finish($0?.kind == .notFound ? nil : $0)
+                }
             }
         }
     }
