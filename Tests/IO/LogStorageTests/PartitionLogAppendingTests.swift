@@ -112,7 +112,11 @@ struct PartitionLogAppendingTests {
         for value in 0..<3 { try test.append([value]) }
         try test.log.truncate(to: 2, now: 0)
         test.system.fault = { tried, _ in tried == operation ? .noSpace : nil }
-        let error = #expect(throws: LogError.self) { try test.log.roll(now: 0) }
+        let error = #expect(throws: LogError.self) {
+            // The roll syncs the truncated file, and the removal of the new segment syncs the directory.
+            try test.log.roll(now: 0)
+            try test.log.truncate(to: 1, now: 0)
+        }
         #expect(error?.isNoSpace == false)
     }
 

@@ -208,13 +208,11 @@ struct RecoveryHistory {
     mutating func expectWhole(
         _ batches: [RecordBatchHeader], end: Offset? = nil, afterOpening history: LogCheckpointState
     ) throws {
-        let (start, end) = (log.logStartOffset, end ?? log.logEndOffset)
+        let end = end ?? log.logEndOffset
         system.crash(keepEverything: true)
         try open(history)
         try #require(log.health == ReplicaHealth())
-        try #require(
-            try test.readAll() == batches, "start \(start) became \(log.logStartOffset): \(history)"
-        )
+        try #require(try test.readAll() == batches, "\(log.recoveryReport)")
         try #require(log.logEndOffset == end && log.recoveryReport.setAside.isEmpty)
     }
 

@@ -213,7 +213,12 @@ struct SegmentRepairTask: SegmentRewriteTask {
             self.held = nil
             return nil
         }
-        let isInPlace = header.baseOffset >= expected && header.nextOffset <= source.nextOffset
+        // A consecutive span has no gap, so a higher base offset is corrupt even if it overlaps no other batch.
+        let isRaised =
+            source.spans.span(at: scanner.position)?.epoch != nil
+            && header.baseOffset > held?.nextOffset ?? expected
+        let isInPlace =
+            !isRaised && header.baseOffset >= expected && header.nextOffset <= source.nextOffset
         guard isInPlace, matchesEpochCache(header, epochs) else {
             return try writeHeld()
         }

@@ -205,10 +205,13 @@ struct LogLoader {
             $0.segment.baseOffset > end.segment && $0.task.fileSize ?? 0 > 0
         }
         let last = examined.last { $0.segment.baseOffset == end.segment }
-        let isLastBatch =
-            later == 0 && last?.scan.damage.first?.end ?? last?.scan.end == last?.scan.end
         // Nothing proves that a corrupt last batch was ever synced.
-        if isLastBatch, loss.provenEnd <= end.offset { return }
+        if later == 0, loss.provenEnd <= end.offset, let last, let size = last.task.fileSize,
+            try BatchSearch(file: try last.segment.file(), end: size).firstValidBatch(
+                from: end.position) == nil
+        {
+            return
+        }
         guard let last, later > 0 || last.task.fileSize ?? 0 > end.position
         else { throw .missingRecords(end.offset..<max(loss.provenEnd, end.offset.next)) }
         throw .midLogCorruption(

@@ -64,7 +64,7 @@ extension PartitionLog {
             expected = header.nextOffset
         }
         if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
-        return try write(bytes[0..<whole], headers, now: now)
+        return try write(bytes[0..<whole], headers, endAfterGap: endAfterGap, now: now)
     }
 
     private func checkedHeaders(
@@ -121,8 +121,11 @@ extension PartitionLog {
     // MARK: Writing
 
     /// Writes the batches in `bytes`, described by `headers`, with one write per segment.
+    ///
+    /// - Parameter endAfterGap: The end offset of the last batch that follows an offset gap, if there is such a batch.
     private func write(
-        _ bytes: SharedBytes, _ headers: [RecordBatchHeader], now: Timestamp
+        _ bytes: SharedBytes, _ headers: [RecordBatchHeader], endAfterGap: Offset? = nil,
+        now: Timestamp
     ) throws(LogError) -> AppendResult {
         try ensureFilesExist()
         var rolls = 0
@@ -134,6 +137,8 @@ extension PartitionLog {
                 try write(bytes[written..<written + runBytes], headers[run])
                 written += runBytes
                 try roll(before: header, now: now)
+                // A roll may flush the log, and the first flush after a truncation withdraws unused permissions.
+                if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
                 run = index..<index
                 runBytes = 0
                 rolls += 1
