@@ -95,11 +95,17 @@ enum ModuleLayers {
         "LogIntegrity": ModuleSet(modules: ["Records", "ProducerState"]),
         "LogDirectories": ModuleSet(modules: ["Records", "ProducerState", "Journaling"]),
         "LogStorage": ModuleSet(
-            modules: ["Records", "Compression", "ProducerState", "LogCompaction", "LogIntegrity"]),
+            modules: [
+                "Records", "Compression", "ProducerState", "LogCompaction", "LogIntegrity",
+                "Journaling",
+            ]),
         "HTTP": ModuleSet(modules: ["Telemetry"]),
         "ChildSupervision": ModuleSet(modules: ["Telemetry"]),
         "ObjectStore": ModuleSet(modules: ["Cryptography"]),
-        "RemoteStorage": ModuleSet(modules: ["Compression", "Cryptography", "Records"]),
+        "RemoteStorage": ModuleSet(modules: [
+            "Compression", "Cryptography", "Records", "RemoteLogMetadata",
+        ]),
+        "BackupRuntime": ModuleSet(modules: ["ProducerState"]),
         "IdentityProviders": ModuleSet(modules: ["Cryptography"]),
         "Tools": ModuleSet(layers: [.connect]),
         "martlet": ModuleSet(
@@ -185,7 +191,8 @@ enum ModuleLayers {
         "Synchronization": ModuleSet(modules: [
             "RegistryCore", "RegistryServer",
             "SQLClient", "NodeTools", "BackupTools", "ObjectAccess", "ObjectStore", "RemoteStorage",
-            "Bytes", "Telemetry", "Platform", "Networking", "LogStorage", "ServerCore",
+            "Bytes", "Telemetry", "Platform", "Networking", "LogDirectories", "LogStorage",
+            "ServerCore",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "ClientRuntime", "ToolKit",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",
             "ChildSupervision", "IdentityProviders", "MartletClient", "ConnectAPI",

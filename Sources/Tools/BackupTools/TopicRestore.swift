@@ -89,7 +89,8 @@ struct TopicRestore {
             }
             host.output.line(
                 "Restoring \(counted(topic.partitions.count, "partition")) of \(topic.name) as \(topic.target), and "
-                    + "the offsets of \(counted(topic.groups.count, "group")), with --time \(source.point.time.iso8601)."
+                    + "the offsets of \(counted(topic.groups.count, "group")), "
+                    + "with --time \(source.point.time.iso8601)."
             )
         }
         host.output.flush()

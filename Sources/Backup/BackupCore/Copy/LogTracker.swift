@@ -45,7 +45,8 @@ struct LogTracker {
     var isRepeatedCopy = false
     /// The time of the first failure to read this log since the log was last read for a restore point.
     var failingSince: Instant?
-    /// True if an earlier process started this copy or a copy pass left this log out, and the log has not caught up yet.
+    /// True if an earlier process started this copy or a copy pass left this log out, and the log has not caught up
+    /// yet.
     var isBehind = false
     /// The high watermark in the last copy pass that reached the leader, or nil if this process has not reached it.
     var knownEnd: Offset?

@@ -153,8 +153,8 @@ final class ChainWriter {
         }
     }
 
-    /// Runs a copy pass over the logs that can be read. The search for a restore point follows only if `failure` is nil,
-    /// and if the session leaves out all logs that cannot be read.
+    /// Runs a copy pass over the logs that can be read. The search for a restore point follows only if `failure` is
+    /// nil, and if the session leaves out all logs that cannot be read.
     private func copy(pass: Int, startTime: Timestamp, failure: BackupError?) {
         let start = loop.now
         session.beginPass()

@@ -216,7 +216,8 @@ final class EvidenceCollector: Sendable {
 
     // MARK: Groups
 
-    /// Returns true if the group only stores offsets. Such a group has no protocol type, because no member has joined it.
+    /// Returns true if the group only stores offsets. Such a group has no protocol type, because no member has joined
+    /// it.
     func isSelfAssigned(_ group: GroupSample, id: Identifier) async -> Bool {
         guard group.kind == .classic, group.members.isEmpty else { return false }
         let listed = await fetchOrRecordMissing("The group's protocol type") {

@@ -100,7 +100,9 @@ package struct ClusterInspector: Sendable {
         }
         guard details.reachability == .reachable else { return details }
         let result = await request(to: node.address) { admin throws(ClientError) in
-            (try await admin.observeNode(node.id), await Self.replicaSettings(of: node.id, admin))
+            let observed = try await admin.observeNode(node.id)
+            let settings = await Self.replicaSettings(of: node.id, admin)
+            return (observed, settings)
         }
         switch result {
         case .success(let (observed, settings)):

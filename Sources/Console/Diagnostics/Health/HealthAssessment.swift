@@ -1,7 +1,7 @@
 package import Health
 
-/// The findings of one probe round that can block a tool's command, divided into suspected failures and failures that the
-/// controller has confirmed.
+/// The findings of one probe round that can block a tool's command, divided into suspected failures and failures that
+/// the controller has confirmed.
 package struct HealthAssessment: Sendable {
     /// Failures that the probe inferred from connection errors and timeouts. A normal failover briefly causes the same
     /// errors, so a tool reports these failures only if they persist.

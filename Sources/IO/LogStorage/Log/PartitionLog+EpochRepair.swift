@@ -61,8 +61,9 @@ extension PartitionLog {
         flushState.generation += 1
     }
 
-    /// Sets `refetchOffset` to the first batch whose leader epoch exceeds `current` and may be corrupt, so that a follower
-    /// sets these batches aside and fetches them again. The leader would reject every fetch with such an epoch.
+    /// Sets `refetchOffset` to the first batch whose leader epoch exceeds `current` and may be corrupt, so that a
+    /// follower sets these batches aside and fetches them again. The leader would reject every fetch with such an
+    /// epoch.
     public func markForRefetch(epochsAbove current: LeaderEpoch) throws(LogError) {
         guard let first = firstEpoch(above: current), isUnconfirmed(first) else { return }
         try markUnreliable(from: first.startOffset)

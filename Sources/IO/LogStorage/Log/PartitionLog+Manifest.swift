@@ -135,8 +135,8 @@ extension PartitionLog {
         }
     }
 
-    /// Withdraws the permissions for gaps above the log end, so that they cannot hide damage in new batches. The removal
-    /// of the old batches must be durable.
+    /// Withdraws the permissions for gaps above the log end, so that they cannot hide damage in new batches. The
+    /// removal of the old batches must be durable.
     func limitGapsToLogEnd() {
         local.manifest.edit { head in
             (head.gapEnd, head.unlistedEnd) = (
@@ -146,7 +146,8 @@ extension PartitionLog {
     }
 
     /// Makes sure that recovery can tell a valid gap before a new segment at `base` from the lost end of the previous
-    /// segment. This blocks on disk I/O only for a gap, or if the log rolls before its first flush or after a truncation.
+    /// segment. This blocks on disk I/O only for a gap, or if the log rolls before its first flush or after a
+    /// truncation.
     func storeManifestBeforeRoll(to base: Offset) throws(LogError) {
         let head = local.manifest.head
         guard

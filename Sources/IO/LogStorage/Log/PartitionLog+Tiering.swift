@@ -182,8 +182,8 @@ extension PartitionLog {
     ) throws(LogError) {
         try checkOpen()
         precondition(state.offset > logEndOffset, "the log must skip forward")
-        // Mark the log and write the producer snapshot before truncating, so that a crash cannot leave a log without its
-        // start offset or its producer state.
+        // Mark the log and write the producer snapshot before truncating, so that a crash cannot leave a log without
+        // its start offset or its producer state.
         try markTiered()
         try writeSnapshot(of: state.producers, at: state.offset)
         try truncateFully(

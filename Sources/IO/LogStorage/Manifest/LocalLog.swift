@@ -175,7 +175,9 @@ final class LocalLog {
     func removeLegacyMarkers() throws(LogError) {
         guard !legacyMarkers.isEmpty else { return }
         for name in legacyMarkers {
-            try SegmentRewriter.remove(PathName.join(directory, name), on: fileSystem)
+            do throws(FileError) { try fileSystem.remove(PathName.join(directory, name)) } catch {
+                guard error.kind == .notFound else { throw .file(error) }
+            }
         }
         try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory) }
         legacyMarkers = []

@@ -259,9 +259,9 @@ extension Partition {
         return [.bytes(bytes)]
     }
 
-    /// Returns a verifier that checks the CRCs, base offsets and leader epochs of batches before they are sent. It covers
-    /// only data that has to be read from disk, because only that data passes through this process. A mismatch triggers
-    /// an immediate scrub of the segment.
+    /// Returns a verifier that checks the CRCs, base offsets and leader epochs of batches before they are sent. It
+    /// covers only data that has to be read from disk, because only that data passes through this process. A mismatch
+    /// triggers an immediate scrub of the segment.
     private func verifier(for slice: LogSlice) -> FileRegionVerifier {
         let (owner, key) = (LoopBound(replicaManager, on: context.loop), key)
         let check = log.readCheck(for: slice)

@@ -8,8 +8,8 @@ package import ProducerState
 /// The interface through which a shard's replicas reach their records in tiered storage (KIP-405). No method waits for
 /// the object store.
 package protocol RemoteLogAccess: AnyObject {
-    /// True if the broker has confirmed that its cluster owns the bucket. Otherwise the topic configs may be outdated or
-    /// belong to a copy of the cluster, and must not make a replica give up remote records (decision 0370).
+    /// True if the broker has confirmed that its cluster owns the bucket. Otherwise the topic configs may be outdated
+    /// or belong to a copy of the cluster, and must not make a replica give up remote records (decision 0370).
     var ownsBucket: Bool { get }
     /// Reads batches from `request.offsets`, which must begin below the local log. If the result is `pending`, the
     /// implementation calls `Partition.remoteReadFinished` when the read should be repeated.

@@ -7,7 +7,8 @@ internal import SimulatedIO
 ///
 /// - `Invariant.outagesAreReported`: If clients cannot write or read for `outageMax`, if acknowledged records are
 ///   missing, or if one more failure would stop a quorum of at least three voters, a finding names the cause.
-/// - `Invariant.findingsEnd`: Within `recoveryMax` after the last fault, only the findings remain that need an operator.
+/// - `Invariant.findingsEnd`: Within `recoveryMax` after the last fault, only the findings remain that need an
+///   operator.
 ///
 /// The oracle assumes that the clients reach every running broker.
 final class HealthOracle {

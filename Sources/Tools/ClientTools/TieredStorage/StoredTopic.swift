@@ -108,7 +108,10 @@ extension Bucket {
     private func readMetadata(of segments: [ListedSegment]) async -> [RemoteSegmentName: Outcome] {
         await withTaskGroup(of: (RemoteSegmentName, Outcome).self) { group in
             for segment in segments {
-                group.addTask { (segment.name, await readMetadata(of: segment)) }
+                group.addTask {
+                    let outcome = await readMetadata(of: segment)
+                    return (segment.name, outcome)
+                }
             }
             var outcomes: [RemoteSegmentName: Outcome] = [:]
             for await (name, outcome) in group { outcomes[name] = outcome }

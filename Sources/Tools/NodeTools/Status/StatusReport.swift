@@ -11,7 +11,8 @@ struct StatusReport: Sendable {
         let id: BrokerID
         let address: String?
         let state: String
-        /// The voter's role: `leader`, `follower`, `behind`, `absent` or `replaced`. Nil for a non-voter or an unknown quorum.
+        /// The voter's role: `leader`, `follower`, `behind`, `absent` or `replaced`. Nil for a non-voter or an unknown
+        /// quorum.
         let quorumRole: String?
         let leaders: Int
         let replicas: Int

@@ -2,8 +2,8 @@ package import ClientRuntime
 package import Model
 internal import Platform
 
-/// A reader of the records in fixed offset ranges, by default only of the committed records. It ignores the records that
-/// are appended later.
+/// A reader of the records in fixed offset ranges, by default only of the committed records. It ignores the records
+/// that are appended later.
 package final class BoundedReader {
     /// Records, and the offsets at which reading continues after them.
     package struct Batch {
