@@ -15,6 +15,7 @@ final class SwarmScenario {
     let selection: SwarmSelection
     let parts: [any SwarmPart]
     private let injector: FaultInjector
+    private let oracle: HealthOracle
 
     init(seed: UInt64, _ preset: SwarmSelection.Preset = .all, recordsTimeline: Bool) {
         let selection = SwarmSelection(seed: seed, preset)
@@ -26,6 +27,7 @@ final class SwarmScenario {
         injector = FaultInjector(
             of: cluster, durablePartitions: messages.partitions,
             corruptiblePartitions: messages.partitions, faults: Set(selection.faults))
+        oracle = HealthOracle(watching: [messages], on: cluster)
         injector.onBitFlip = { _ in if cluster.isChosen(oneIn: 2) { messages.readAgain() } }
         var parts: [any SwarmPart] = [injector, records]
         if selection.has(.transactions) {
@@ -171,6 +173,12 @@ final class SwarmScenario {
         guard cluster.waitUntilHealthy() else { return }
         let durable = parts.flatMap(\.workloads).filter { !$0.history.isVolatile }
         LeaderRotation(cluster: cluster, workloads: durable).check()
+        // These faults make brokers set records aside that may have been committed, which needs an operator.
+        let setsRecordsAside = [Fault.uncleanElection, .quorumRecovery].contains(
+            where: selection.has)
+        oracle.checkRecovery { partition in
+            setsRecordsAside || !durable.contains { $0.topic == partition.topic }
+        }
         for part in parts where isRunning { part.finish() }
         for fault in selection.faults where fault.timing == .last {
             if cluster.waitUntilHealthy() { inject(fault) }
