@@ -16,10 +16,10 @@ from support.quorum import Quorum
 from support.remedies import findings, follow
 from support.security.certificates import encrypt
 from support.storage.small_disk import SKIP_REASON, SmallDisk
-from support.storage.tiering import TIMEOUT, TieredCluster, TieredTestCase, objects_in
 
 pytestmark = pytest.mark.deferrable
 
+TIMEOUT = 120
 RECORDS = [b"%d" % number for number in range(20)]
 
 
@@ -29,6 +29,8 @@ class Replicas(unittest.TestCase):
     def setUp(self):
         self.cluster = Quorum(brokers=3)
         self.addCleanup(self.cluster.stop)
+        for number in 1, 2, 3:
+            self.cluster.nodes[number].write_config(default_replication_factor=2, offsets_topic_replication_factor=2)
         self.cluster.start(TIMEOUT)
 
     def tool(self, *arguments, **more):
@@ -96,22 +98,21 @@ class Certificates(unittest.TestCase):
 
 
 @unittest.skipIf(SKIP_REASON, SKIP_REASON)
-class Disks(TieredTestCase):
-    def test_a_full_disk_is_freed_by_deleting_only_the_local_copies_of_uploaded_segments(self):
-        bucket = self.new_bucket()
-        self.cluster = TieredCluster(1, f"file://{bucket}")
-        self.addCleanup(self.cluster.stop)
-        node = self.cluster.nodes[1]
+class Disks(unittest.TestCase):
+    def test_a_full_disk_is_reported_until_the_files_of_other_programs_are_removed(self):
+        cluster = Cluster(1)
+        self.addCleanup(cluster.stop)
+        node = cluster.nodes[1]
         disk = SmallDisk(os.path.join(node.directory, "data"))
         self.addCleanup(disk.unmount)
-        self.cluster.start(TIMEOUT)
+        cluster.start(TIMEOUT)
         self.addCleanup(node.kill)
-        self.cluster.create_topic("orders", remote_storage_enable="true", segment_bytes=1 << 20)
-        self.cluster.fill("orders", range(400))
-        eventually(lambda: len(objects_in(bucket, "orders", "rsm-manifest")) == 15, "the uploads")
+        cluster.create_topic("orders")
+        self.assertEqual(produce(cluster.bootstrap, "orders", RECORDS), [None] * len(RECORDS))
         disk.fill()
-        eventually(lambda: self.cluster.tool("status", check=False).returncode == 3, "the verdict unavailable")
-        finding = follow(self.cluster, "disk-space")
-        self.assertNotIn("lower retention", finding["remedy"])
-        self.cluster.fill("orders", range(400, 410))
-        self.assert_reads("orders", range(410))
+        [finding] = eventually(lambda: findings(cluster, "disk-space"), "the full disk")
+        self.assertEqual([each["discardsData"] for each in finding["remedies"]], [False, False, True, True])
+        self.assertEqual(run("status", "--bootstrap-server", cluster.bootstrap, check=False).returncode, 3)
+        disk.free_space()
+        eventually(lambda: findings(cluster, "disk-space") == [], "the end of the finding")
+        self.assertEqual(consume(cluster.bootstrap, "orders", len(RECORDS)), RECORDS)

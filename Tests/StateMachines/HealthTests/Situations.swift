@@ -167,7 +167,8 @@ extension Situation {
             $0.partition.addingReplicas = [BrokerID(3)]
         },
         Situation(
-            "a reassignment to a fenced broker", "warning fenced-broker, warning under-replicated"
+            "a reassignment to a fenced broker",
+            "warning fenced-broker, warning quorum-majority, warning under-replicated"
         ) {
             $0.fence(3)
             $0.partition.addingReplicas = [BrokerID(3)]
@@ -180,7 +181,10 @@ extension Situation {
             $0.setISR()
             $0.partition.leader = .none
         },
-        Situation("the eligible replica is down", "warning fenced-broker, error leaderless") {
+        Situation(
+            "the eligible replica is down",
+            "warning fenced-broker, error leaderless, warning quorum-majority"
+        ) {
             $0.fence(3)
             $0.setISR()
             ($0.partition.leader, $0.partition.eligibleLeaders) = (.none, [BrokerID(3)])

@@ -14,6 +14,7 @@ public final class LastingFaultScenario {
 
     /// The time within which a fault starts to affect the clients.
     private static let onset = Duration.seconds(8)
+    private static let duration = HealthOracle.outageMax + onset
 
     public let cluster: SimulatedCluster
     private let fault: Fault
@@ -56,7 +57,7 @@ public final class LastingFaultScenario {
         cluster.time.advance(.seconds(3))
         guard oracle.checkRecovery() else { return }
         inject(oracle)
-        cluster.time.advance(HealthOracle.outageMax + Self.onset)
+        cluster.time.advance(Self.duration)
         for node in cluster.nodes {
             node.disk.recover()
             node.disk.descriptorSupply = .ample
@@ -83,7 +84,7 @@ public final class LastingFaultScenario {
         case .descriptorShortage:
             for node in some(of: brokers) { node.disk.descriptorSupply = .exhausted }
         case .stalledDisks:
-            for node in some(of: cluster.nodes) { node.disk.stall(for: .hours(1)) }
+            for node in some(of: cluster.nodes) { node.disk.stall(for: Self.duration) }
         case .killedNodes: for node in some(of: cluster.nodes) { node.kill() }
         case .pausedNodes: for node in some(of: cluster.nodes) { node.pause() }
         case .isolatedNodes: for node in some(of: cluster.nodes) { cluster.isolate(node) }

@@ -53,7 +53,11 @@ extension ClusterObservations {
             }
         }
         let isOnlyAbsentBroker = brokers.allSatisfy { $0.id == id || !$0.isFenced }
-        let isAccepted = hasAllTopics && hasSubstitutes && isOnlyAbsentBroker
+        // Clients could no longer create topics if fewer brokers than the default replication factor remained.
+        let keepsDefault = others.allSatisfy {
+            $0.replicaSettings["default.replication.factor"] ?? 0 <= others.count
+        }
+        let isAccepted = hasAllTopics && hasSubstitutes && isOnlyAbsentBroker && keepsDefault
         return (isAccepted ? [.decommission(id)] : []) + [.replaceBrokers([id])]
     }
 
