@@ -130,7 +130,8 @@ struct DoctorReportTests {
         #expect(
             report(error).json
                 == #"{"examined":{"brokers":3},"findings":[{"severity":"error","check":"b","#
-                + #""what":"Worse.","evidence":"\"seen\"","remedy":"do"}]}"#)
+                + #""what":"Worse.","evidence":"\"seen\"","remedy":"do","remedies":[{"action":"do","#
+                + #""command":null,"discardsData":false,"loss":null}],"deadline":null}]}"#)
     }
 }
 

@@ -107,9 +107,10 @@ struct ProbeRoundTests {
             $0.cluster = Self.cluster(fenced: [2])
             $0.quorum = .failure(Self.timeout)
         }
-        let evidence = HealthReport(snapshot.observations).findings.filter {
-            $0.isOf(.fencedBroker)
-        }.map(\.evidence)
+        var observed = snapshot.observations
+        observed.brokers[1].reachability = .down(reason: "refused")
+        let evidence = HealthReport(observed).findings.filter { $0.isOf(.fencedBroker) }
+            .map(\.evidence)
         #expect(evidence == ["the broker was fenced before the quorum lost its leader (h:9092)"])
     }
 
