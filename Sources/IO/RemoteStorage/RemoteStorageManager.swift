@@ -208,8 +208,11 @@ public final class RemoteStorageManager: Sendable {
     // MARK: Deleting
 
     /// Writes the mark which shows that a segment is deleted, although its objects still exist (decision 0371).
-    public func markAsDeleted(_ name: RemoteSegmentName, completion: @escaping Completion<Void>) {
-        store.write(keys.deletionMarkKey(of: name), bytes: .empty, mode: .overwrite) {
+    ///
+    /// This method fails if `delete` could not derive the segment's keys, because the mark would then stay forever.
+    public func markAsDeleted(_ segment: RemoteSegment, completion: @escaping Completion<Void>) {
+        do { _ = try keyStems(of: segment) } catch { return completion(.failure(error)) }
+        store.write(keys.deletionMarkKey(of: segment.name), bytes: .empty, mode: .overwrite) {
             completion($0.mapError(RemoteStorageError.store))
         }
     }

@@ -70,7 +70,9 @@ import Testing
         let manager = try fixture.manager.get()
         fixture.storeRecordedObjects()
         for key in [manager.keys.ownerKey, "plain/notes.deleted"] { fixture.store[key] = [1] }
-        try fixture.wait { manager.markAsDeleted(Fixture.name, completion: $0) }
+        try fixture.wait {
+            manager.markAsDeleted(RemoteSegment(name: Fixture.name), completion: $0)
+        }
         let marked = try inventory(of: fixture)
         #expect(
             marked.segments.map(\.isDeleted) == [true]

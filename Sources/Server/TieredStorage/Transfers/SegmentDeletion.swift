@@ -68,7 +68,7 @@ struct SegmentDeletion {
         if removesObjects {
             service.storage.delete(name.objects(of: segments[index]), completion: resume)
         } else {
-            service.storage.markAsDeleted(name.name(of: segments[index]), completion: resume)
+            service.storage.markAsDeleted(name.objects(of: segments[index]), completion: resume)
         }
     }
 
