@@ -216,6 +216,10 @@ class LostLocalData(TieredTestCase):
         self.assertEqual(self.cluster.offset("orders", LATEST), 78)
 
     def test_a_leader_without_its_last_segment_accepts_no_write_until_the_store_is_back(self):
+        # The journal would restore the removed segment.
+        self.node.terminate(TIMEOUT)
+        self.node.write_config(log_journal_bytes=0)
+        self.start()
         self.cluster.create_tiered_topic("orders")
         self.node.kill()
         self.remove("*.log")
