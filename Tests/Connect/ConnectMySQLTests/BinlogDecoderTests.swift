@@ -179,6 +179,19 @@ import Testing
         #expect(affected == [[c], [], [c]])
     }
 
+    @Test func `the cascading rules of foreign keys are read from a table's definition`() throws {
+        let statement = """
+            CREATE TABLE `items` (`references` int COMMENT 'REFERENCES x (y) ON DELETE CASCADE',
+                CONSTRAINT `a` FOREIGN KEY (`references`) REFERENCES `a` (`id`) ON DELETE NO ACTION ON UPDATE SET NULL,
+                CONSTRAINT `b` FOREIGN KEY (`references`) REFERENCES `other`.`b` (`id`) ON DELETE CASCADE)
+            """
+        let keys = try CascadingKeys.keys(of: itemsName, definedBy: statement)
+        let rules: [String] = keys.map {
+            "\($0.parent) \($0.cascadesDeletes) \($0.cascadesUpdates)"
+        }
+        #expect(rules == ["shop.a false true", "other.b true false"])
+    }
+
     @Test func `rows have the columns that the DDL before them has defined`() throws {
         let fixture = try DecoderFixture()
         try fixture.decode(

@@ -241,6 +241,9 @@ class BinlogHistories(Histories):
     def setUpClass(cls):
         super().setUpClass()
         cls.server = cls.start_database(cls.kind, binlog=True)
+        # The user has only the documented privileges, with which a server hides parts of its catalog.
+        cls.server.sql("""REVOKE ALL ON *.* FROM martlet;
+            GRANT SELECT, RELOAD, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO martlet""")
 
     def sql(self, statements):
         return self.server.sql(statements)

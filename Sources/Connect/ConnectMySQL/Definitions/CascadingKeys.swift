@@ -38,6 +38,39 @@ struct CascadingKeys {
         }
     }
 
+    /// Returns the foreign keys in the result of SHOW CREATE TABLE.
+    static func keys(of child: TableName, definedBy statement: String) throws(UnknownSyntax)
+        -> [Key]
+    {
+        var (tokens, keys) = (SQLTokens(statement), [Key]())
+        let session = DDLInterpreter.Session(database: child.schema)
+        while !tokens.isAtEnd {
+            guard tokens.accept("REFERENCES") else {
+                tokens.next()
+                continue
+            }
+            var key = Key(
+                parent: try session.readName(&tokens), child: child, cascadesDeletes: false,
+                cascadesUpdates: false)
+            tokens.skipItem()
+            while tokens.accept("ON") {
+                let isDelete = tokens.keyword == "DELETE"
+                tokens.next()
+                let cascades = tokens.accept("CASCADE") || tokens.accept("SET", "NULL")
+                if isDelete {
+                    key.cascadesDeletes = cascades
+                } else {
+                    key.cascadesUpdates = cascades
+                }
+                _ =
+                    tokens.accept("RESTRICT") || tokens.accept("NO", "ACTION")
+                    || tokens.accept("SET", "DEFAULT")
+            }
+            keys.append(key)
+        }
+        return keys
+    }
+
     var isEmpty: Bool { causes.isEmpty }
 
     /// Returns the captured tables that a delete or an update of `parent` can change without events.

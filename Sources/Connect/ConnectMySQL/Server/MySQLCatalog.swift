@@ -194,17 +194,21 @@ final class MySQLCatalog {
         }
     }
 
-    /// Returns a table's CREATE TABLE statement and its definition, or nil if the table does not exist.
-    func describe(_ name: TableName) throws -> (statement: String, definition: TableDefinition)? {
-        let statement: String
+    /// Returns a table's CREATE TABLE statement, or nil if the table does not exist.
+    func createStatement(of name: TableName) throws -> String? {
         do {
             let rows = try requiringSelect(on: name) {
                 try connection.texts("SHOW CREATE TABLE \(sql: name.sql)", count: 2)
             }
-            statement = rows.first?[1] ?? ""
+            return rows.first?[1] ?? ""
         } catch let error as SQLError where Self.missingTableErrors.contains(error.number) {
             return nil
         }
+    }
+
+    /// Returns a table's CREATE TABLE statement and its definition, or nil if the table does not exist.
+    func describe(_ name: TableName) throws -> (statement: String, definition: TableDefinition)? {
+        guard let statement = try createStatement(of: name) else { return nil }
         let effects = try DDLInterpreter.effects(
             of: statement, on: DatabaseSchema(), session: .init(database: name.schema))
         guard let definition = effects.tables.first?.definition else {

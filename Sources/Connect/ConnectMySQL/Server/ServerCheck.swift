@@ -166,16 +166,20 @@ struct ServerCheck {
         guard catalog.isMariaDB || catalog.version.lexicographicallyPrecedes([9, 6]) else {
             return CascadingKeys()
         }
+        // MariaDB hides REFERENTIAL_CONSTRAINTS from a user who has only SELECT, so read the rules from the DDL.
         let query: SQLStatement = """
-            SELECT unique_constraint_schema, referenced_table_name, constraint_schema, table_name,
-                delete_rule, update_rule FROM information_schema.REFERENTIAL_CONSTRAINTS
+            SELECT DISTINCT table_schema, table_name FROM information_schema.KEY_COLUMN_USAGE
+            WHERE referenced_table_name IS NOT NULL
             """
-        let actions = ["CASCADE", "SET NULL"]
-        let keys = try catalog.connection.texts(query, count: 6).map {
-            CascadingKeys.Key(
-                parent: TableName(schema: $0[0], table: $0[1]),
-                child: TableName(schema: $0[2], table: $0[3]),
-                cascadesDeletes: actions.contains($0[4]), cascadesUpdates: actions.contains($0[5]))
+        var keys: [CascadingKeys.Key] = []
+        for row in try catalog.connection.texts(query, count: 2) {
+            let child = TableName(schema: row[0], table: row[1])
+            do {
+                guard let statement = try catalog.createStatement(of: child) else { continue }
+                keys += try CascadingKeys.keys(of: child, definedBy: statement)
+            } catch is MissingPrivilege where !captured.contains(child) {
+                continue
+            }
         }
         return CascadingKeys(keys, captured: Set(captured))
     }
