@@ -256,7 +256,7 @@ class S3Sink(S3TestCase):
             )
             self.wait_for_commit(name, 80)
             self.assertEqual(sorted(self.ids(f"{name}/many").values()), [[number] for number in range(80)])
-        self.assertEqual(sum("/slow/" in request.path for request in self.proxy.requests), 80)
+        self.assertEqual(sum("/slow/many/" in request.path for request in self.proxy.requests), 80)
 
     def test_s3_sink_fails_if_the_server_returns_200_but_is_not_an_s3_server(self):
         self.produce("website", rows(range(3)))
