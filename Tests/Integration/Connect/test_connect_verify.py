@@ -101,6 +101,14 @@ class CapturedTables(VerificationTestCase):
         self.wait_for_status("public.items differs from its topic in 1 row.")
         self.assertEqual(self.replayed(), {1: 0, 2: 0, 9: 0})
 
+    def test_the_status_shows_a_row_whose_record_the_task_has_skipped(self):
+        limits = {"errors_tolerance": "all", "producer_override_max_request_size": 5000}
+        self.prepare("tolerant", ITEMS + "ALTER TABLE items ADD note text;", rows=1, **limits)
+        self.start()
+        self.wait_for_tables({"public.items": "VERIFIED"})
+        self.sql("INSERT INTO items VALUES (2, 0, repeat('x', 10000))")
+        self.wait_for_status("public.items differs from its topic in 1 row. The task has skipped a record")
+
     def test_a_slow_background_check_gives_way_to_ddl(self):
         self.prepare_repairable("slow", rows=6000, verification_max_rows_per_second=100)
         scans = "SELECT count(*) FROM pg_locks WHERE relation = 'items'::regclass AND pid <> pg_backend_pid()"

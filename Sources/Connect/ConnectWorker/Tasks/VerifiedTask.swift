@@ -131,3 +131,14 @@ final class VerifiedTasks: Sendable {
         tasks.withLock { $0 = $0.filter { $0.value !== task } }
     }
 }
+
+extension TableChecks {
+    /// Requests a check of all tables, because the worker does not know the table of a record that it has skipped.
+    func requestAfterSkippedRecord() {
+        withState {
+            $0.ledger.requestChecksOfAllTables(
+                because: "The task has skipped a record because of errors.tolerance",
+                isRecurring: true)
+        }
+    }
+}

@@ -186,10 +186,12 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         let task = try type.makeTask(config: config, context: self)
         self.task = task
         unconfirmedRecords = task.needsRecordCommits ? [:] : nil
+        let checks = (task as? any VerifiableSourceTask)?.checks
         var options = TaskProducer.Options(keepsReceipts: unconfirmedRecords != nil)
         if stateMachine.boundary == nil, services.setup.config[ConnectorSetting.tolerance] == .all {
             options.onSkipped = {
                 [worker = services.worker, job = services.job, secrets = services.secrets] error in
+                checks?.requestAfterSkippedRecord()
                 for counter in [TaskCounter.errors, .skipped] {
                     worker.metrics.add(1, to: counter, of: job)
                 }
@@ -199,7 +201,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             }
         }
         producer.setOptions(options)
-        guard let checks = (task as? any VerifiableSourceTask)?.checks else { return }
+        guard let checks else { return }
         let connection = VerifiedTask(checks: checks)
         verified = (connection, nil)
         try services.worker.verifiedTasks.add(connection, services)
@@ -317,8 +319,13 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     }
 
     private func convertRecord(_ record: ConnectRecord) throws(ConnectError) -> ProducerRecord? {
-        try errors.process(.source(topic: record.topic)) { () throws(RecordFailure) in
-            guard let transformed = try pipeline.transform(record) else { return nil }
+        var isFiltered = false
+        let encoded: ProducerRecord? = try errors.process(.source(topic: record.topic)) {
+            () throws(RecordFailure) in
+            guard let transformed = try pipeline.transform(record) else {
+                isFiltered = true
+                return nil
+            }
             guard transformed.topic == lastTopic?.text || TopicName.isValid(transformed.topic)
             else {
                 throw RecordFailure(
@@ -328,6 +335,8 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             warnIfStructBecomesText(transformed)
             return try pipeline.encode(transformed)
         }
+        if encoded == nil, !isFiltered { verified?.task.checks.requestAfterSkippedRecord() }
+        return encoded
     }
 
     private func warnIfStructBecomesText(_ record: ConnectRecord) {
