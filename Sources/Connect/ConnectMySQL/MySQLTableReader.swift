@@ -91,14 +91,10 @@ final class MySQLTableReader: CapturedTableReader {
             let (qualified, connection) = (
                 try requireName(name), try scanConnection.take() ?? catalog.connect()
             )
-            // Take the table's metadata lock first, so that DDL cannot run between the definition and the query.
-            try connection.execute("START TRANSACTION READ ONLY")
-            try catalog.requiringSelect(on: qualified) {
-                try connection.execute("SELECT 1 FROM \(sql: qualified.sql) LIMIT 0")
-            }
-            guard let table = try source.table(named: qualified) else {
-                throw MySQLCatalog.unexpectedResult
-            }
+            let changed = ConnectError(
+                .failed, "DDL has changed the table \(name) during the verification.",
+                remedy: "Repeat the verification.")
+            guard let table = try source.table(named: qualified) else { throw changed }
             let end = try catalog.binlogStatus().end
             writer.events.now = context.currentTimeMillis
             let origin = writer.sourceField(
@@ -108,8 +104,12 @@ final class MySQLTableReader: CapturedTableReader {
             let scan = try TableScan(
                 table, request: SnapshotRequest(.incremental), suffix: suffix, on: connection,
                 catalog: catalog)
+            // Compare the definitions instead of locking the table in a transaction. A transaction would keep its
+            // metadata lock, and block DDL, if the worker lost its connection before the COMMIT.
+            guard try source.table(named: qualified)?.definition == table.definition else {
+                throw changed
+            }
             let result = try body(scan, origin)
-            try connection.execute("COMMIT")
             scanConnection = connection
             return result
         }

@@ -113,14 +113,22 @@ final class PostgresTableReader: CapturedTableReader {
         return table
     }
 
+    private func connectForScans() throws -> PostgresCatalog {
+        let scans = try PostgresCatalog(
+            settings, warnings: catalog.warnings, cancellation: cancellation)
+        // Make the server release the scan's lock within a minute if the worker becomes unreachable.
+        try scans.connection.executeScript(
+            "SET tcp_keepalives_idle = 30; SET tcp_keepalives_interval = 10; SET tcp_keepalives_count = 3"
+        )
+        return scans
+    }
+
     /// Reads the rows of a table with one query, and passes the event of each row to `receive`.
     private func read(
         _ table: PostgresCatalog.Table, limit: SnapshotReader.Limit,
         _ receive: (ConnectRecord) throws -> Void
     ) throws {
-        let connection =
-            try scanCatalog.take()
-            ?? PostgresCatalog(settings, warnings: catalog.warnings, cancellation: cancellation)
+        let connection = try scanCatalog.take() ?? connectForScans()
         writer.events.now = context.currentTimeMillis
         let reader = try SnapshotReader(
             SnapshotRequest(.incremental), tables: [table], exported: nil, catalog: connection,
