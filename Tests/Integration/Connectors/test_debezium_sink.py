@@ -102,6 +102,8 @@ class ChangeEvents(SinkTestCase):
             transforms="flat,rename",
             transforms_flat_type="io.debezium.transforms.ExtractNewRecordState",
             transforms_rename_type="ReplaceField$Value",
+            # A check would also warn, because the earlier records keep the defaults.
+            verification_mode="off",
         )
         self.start_streaming()
         settings = ["transforms.rename.replace.null.with.default", "value.converter.replace.null.with.default"]
