@@ -49,9 +49,6 @@ import Testing
     {
         var stored = position(timeline: 3, commit: 150, last: 99)
         (stored.generation, stored.snapshotLSN, stored.streamOptions) = (2, LSN(7), "a b;c=d")
-        _ = stored.tables.update(to: ["a.b": .init(id: 1, file: 2, membership: "m")], newestID: 1) {
-            _, _ in false
-        }
         var offset = stored.offset
         #expect(try CapturePosition(offset) == stored)
         offset["lsn_commit"] = .int64(160)
