@@ -51,8 +51,10 @@ import TextFormats
             covered.formUnion(
                 (plugins + (test["transforms"]?.array ?? [])).compactMap { $0.array?[0].string })
         }
-        let names = registry.plugins.map {
-            String($0.descriptor.className.dropFirst("org.apache.kafka.connect.".count))
+        // Kafka lacks Confluent's transforms, which `ConfluentTransformTests` covers.
+        let classes = registry.plugins.map(\.descriptor.className)
+        let names = classes.filter { !$0.hasPrefix("io.confluent.") }.map {
+            String($0.dropFirst("org.apache.kafka.connect.".count))
         }
         #expect(names.filter { !covered.contains($0) } == [])
     }

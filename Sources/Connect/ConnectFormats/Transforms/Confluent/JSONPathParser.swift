@@ -19,8 +19,9 @@ struct JSONPathParser {
 
     private var syntaxError: InvalidValue {
         InvalidValue(
-            "The JSON path is invalid or unsupported at '\(rest.prefix(40))'. A path may have members, indexes "
-                + "and filters, as in $[?(@.status == 'paid' && @.lines[0].count > 1)].")
+            "The JSON path is invalid or unsupported in its last \(rest.count) characters. A path may have "
+                + "members, indexes and filters, as in $[?(@.status == 'paid' && @.lines[0].count > 1)]."
+        )
     }
 
     private mutating func accept(_ token: String) -> Bool {
