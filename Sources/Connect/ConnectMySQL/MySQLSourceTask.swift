@@ -66,9 +66,7 @@ final class MySQLSourceTask: VerifiableSourceTask {
 
     private func fillBatch() throws {
         let session = try session ?? connect()
-        try requester.confirmVisibility {
-            try session.snapshots.source.isStreamVisible(at: position)
-        }
+        try requester.confirmVisibility { try session.isStreamVisible(at: position) }
         try collector.sendHeartbeatIfDue(execute: session.catalog.connection.executeScript)
         try session.checkServerIfDue(position: &position)
         try collector.repeatUntilFull(step: { try session.step(position: &position, waiting: $0) })

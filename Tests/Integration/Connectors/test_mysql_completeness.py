@@ -424,6 +424,8 @@ class BadInput:
     def test_the_status_shows_that_the_task_is_retrying_while_the_server_is_frozen(self):
         self.prepare("frozen", connect_keep_alive_interval_ms=15_000)
         self.start_streaming()
+        # During a check, the task could wait for a query instead of the stream, and a query has a longer timeout.
+        self.wait_for_tables({"frozen.items": "VERIFIED"})
         self.server.process.send_signal(signal.SIGSTOP)
         try:
             self.wait_for_status("retrying")

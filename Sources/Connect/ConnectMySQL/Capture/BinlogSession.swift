@@ -112,6 +112,11 @@ final class BinlogSession {
         return step
     }
 
+    /// Returns true if all streamed transactions are known to be visible to new queries.
+    func isStreamVisible(at position: BinlogPosition) throws -> Bool {
+        try !isServerSilent && snapshots.source.isStreamVisible(at: position)
+    }
+
     /// Repeats the checks of the server, because its settings can change while the stream continues.
     func checkServerIfDue(position: inout BinlogPosition) throws {
         guard !isServerSilent else { return }
