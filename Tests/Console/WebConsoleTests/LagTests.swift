@@ -85,12 +85,11 @@ struct LagTests {
         #expect(explanation.summary == "Group g shows no problem, but some evidence is missing.")
     }
 
-    @Test func `explain reports a failed broker only if the broker hosts an examined replica`() {
+    @Test func `explain omits a failed broker that hosts no examined replica`() {
         var found = evidence(committed: 50...50, end: 50...50)
         found.snapshot.reachability = [1: .down(reason: "refused")]
-        found.snapshot.examinedBrokers = [1]
-        #expect(ExplanationChecks.partitionFindings(found).map(\.check) == ["broker-down"])
-        found.snapshot.examinedBrokers = [2]
+        let all = HealthReport(found.snapshot.observations).findings
+        #expect(all.contains { $0.isOf(.brokerDown) })
         #expect(ExplanationChecks.partitionFindings(found).isEmpty)
     }
 

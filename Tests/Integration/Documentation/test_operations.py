@@ -28,6 +28,10 @@ class Operations(RunbookPage):
     def test_every_metric_named_in_the_operations_overview_exists(self):
         self.nodes()
         now = time.time()
+        # A node that does not lead the quorum exports the tolerated failures only for partitions.
+        self.shell(self.path + on_our_ports("martlet topics --bootstrap-server localhost:9092 --create --topic orders"))
+        wait = "until curl --silent localhost:9644/metrics | grep ^martlet_health_tolerated; do sleep 0.2; done"
+        self.shell(on_our_ports(wait))
         metrics = self.shell(on_our_ports("curl --fail --silent --show-error localhost:9644/metrics"))
         with open(os.path.join(ROOT, "docs", "operations", "README.md")) as file:
             named = set(re.findall(r"`((?:kafka|martlet|process)_\w+)`", file.read()))
