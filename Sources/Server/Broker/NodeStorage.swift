@@ -56,7 +56,7 @@ final class NodeStorage {
         }
         directory.reserve = reserve
         do throws(FileError) {
-            if directory.hasRoomForAppends(try FileSystemUsage(at: path, on: fileSystem)) {
+            if directory.hasSpaceForAppends(try FileSystemUsage(at: path, on: fileSystem)) {
                 return try reserve.allocate()
             }
         } catch {

@@ -238,7 +238,9 @@ class WipedVoters(QuorumTest):
         self.assertEqual(contents(data(broker))[segment], before)
         self.kill(*controllers)
         self.recover(controllers[0], "--from", data(broker), "--yes")
-        self.serve(*controllers, broker)
+        # Until the recovered controller leads, the other two controllers can elect a leader with their own log.
+        self.serve(*controllers)
+        self.serve(broker)
         self.assert_records_are_served()
 
 

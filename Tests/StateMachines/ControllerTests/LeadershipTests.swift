@@ -156,10 +156,10 @@ struct RandomFailureTests {
             case 5:
                 cluster.controller.connectionLost(by: broker, wasClosed: true, now: cluster.now)
                 let epoch = cluster.image.broker(broker)?.epoch ?? .none
-                try cluster.register(
-                    cluster.request(
-                        broker, incarnation: incarnation, directories: 2,
-                        previousEpoch: random.nextInt(2) == 0 ? epoch : .none))
+                let request = cluster.request(
+                    broker, incarnation: incarnation, directories: 2,
+                    previousEpoch: random.nextInt(2) == 0 ? epoch : .none)
+                try register(request, in: &cluster)
                 incarnation += 1
             case 6, 7, 8: try alterRandomISR(&cluster, &random)
             case 9:
@@ -185,6 +185,16 @@ struct RandomFailureTests {
         for record in cluster.log { try replayed.apply(record) }
         replayed.advance(to: cluster.image.position)
         #expect(replayed == cluster.image)
+    }
+
+    /// Registers a restarted broker. If the controller waits for silent brokers, one retry after that wait must succeed.
+    private func register(_ request: BrokerRegistrationParams, in cluster: inout ControllerFixture)
+        throws
+    {
+        guard let error = rejection({ try cluster.register(request) }) else { return }
+        #expect(error == .brokerNotAvailable)
+        _ = try cluster.advanceTime(.seconds(3))
+        try cluster.register(request)
     }
 
     /// Starts or cancels a reassignment of a random partition.

@@ -247,7 +247,7 @@ extension DeletedLogInventory {
         private func isLowOnSpace() throws(FileError) -> Bool {
             let usage = try FileSystemUsage(at: directory.path, on: store.fileSystem)
             return usage.pressure == .critical
-                || directory.isFull && !directory.hasRoomForAppends(usage)
+                || directory.isFull && !directory.hasSpaceForAppends(usage)
         }
 
         /// Returns true if the checkpoint files no longer list the log. On a full disk the log is removed before that,

@@ -39,7 +39,7 @@ package struct FileSystemUsage: Equatable, Sendable {
     }
 
     /// Returns true if `bytes` bytes are free, and the inodes for a few logs.
-    func hasRoom(for bytes: Int64) -> Bool {
+    func hasSpace(for bytes: Int64) -> Bool {
         freeBytes >= bytes && inodes?.free ?? .max >= Self.freeInodesMin
     }
 }

@@ -109,15 +109,15 @@ package final class LogDirectoryHandle: Sendable {
     }
 
     /// Returns true if the disk has the space that the directory needs to restore its reserve and to accept appends.
-    package func hasRoomForAppends(_ usage: FileSystemUsage) -> Bool {
-        usage.hasRoom(for: Self.freeBytesMin + (reserve?.missingBytes ?? 0))
+    package func hasSpaceForAppends(_ usage: FileSystemUsage) -> Bool {
+        usage.hasSpace(for: Self.freeBytesMin + (reserve?.missingBytes ?? 0))
     }
 
     /// Measures the disk. Clears the full state and returns true if enough space is free again. Blocks on disk I/O.
     func recheckFreeSpace(on fileSystem: any FileSystem) throws(FileError) -> Bool {
         let usage = try FileSystemUsage(at: path, on: fileSystem)
         low.store(usage.pressure >= .low, ordering: .relaxed)
-        guard isFull, hasRoomForAppends(usage) else { return false }
+        guard isFull, hasSpaceForAppends(usage) else { return false }
         try reserve?.allocate()
         return full.exchange(false, ordering: .acquiringAndReleasing)
     }

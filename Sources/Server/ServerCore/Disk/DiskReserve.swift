@@ -102,7 +102,7 @@ public final class DiskReserve: Sendable {
             guard steps > purpose.keptSteps else { return false }
             releasing()
             steps -= 1
-            // The last step also frees the file's inode. An operator may have removed the file to make room.
+            // The last step also frees the file's inode. An operator may have removed the file to free space.
             guard steps > 0, fileSystem.exists(path) else {
                 try fileSystem.removeTree(path)
                 return true
