@@ -165,7 +165,8 @@ class SingleReplicas(BalancerTest):
             r"The only replica of partition \S+ \(and 1 more\) is offline on broker 4",
         )
         explanation = self.tool("explain", "topic", "kept", check=False).stdout
-        self.assertIn("start broker 4, because no other broker has a replica", explanation)
+        self.assertRegex(explanation, r"kept-0 waits? for broker 4\n.*start broker 4")
+        self.assertIn("if the only replica is permanently lost", explanation)
         self.assertNotIn("unclean", explanation)
 
         self.tool("topics", "--delete", "--topic", "scratch")
