@@ -105,7 +105,7 @@ class S3Access(S3TestCase):
         self.assertEqual((request["RoleSessionName"], request["ExternalId"]), ("orders", "tenant-7"))
         self.sink("no-role", topics="role", **CALLER)
         self.sink("closed", topics="role", s3_credentials_provider_sts_role_arn=CLOSED, **role)
-        self.assertRegex(self.failure("no-role"), "AccessDenied for PUT")
+        self.assertRegex(self.failure("no-role"), "AccessDenied for GET")
         self.assertRegex(self.failure("closed"), "role/Closed could not be assumed.*AccessDenied.*trust policy")
         self.assertNotIn("caller-secret", self.worker.log())
 
