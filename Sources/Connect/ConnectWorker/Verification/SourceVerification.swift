@@ -22,8 +22,8 @@ final class SourceVerification {
 
     private let session: VerificationSession
     private let reader: any CapturedTableReader
-    /// False if the topic of some table is unknown, because the table could not be read.
-    private var areAllTopicsKnown = true
+    /// The captured tables whose topics are known. The topic of a table that could not be read is unknown.
+    private var tablesWithKnownTopics: Set<String> = []
     /// The topics whose oldest records Kafka has deleted.
     private var shortenedTopics: Set<String> = []
 
@@ -50,7 +50,7 @@ final class SourceVerification {
             let differing = tables.filter { topics.contains($0.topic) }
             let repair = TopicRepair(session, reader: reader, task: task)
             let counts = try repair.run(
-                differing, keys: differingKeys, areAllTopicsKnown: areAllTopicsKnown)
+                differing, keys: differingKeys, tablesWithKnownTopics: tablesWithKnownTopics)
             let repeated: [TableComparisonResult]
             (repeated, differingKeys) = try compare(differing)
             results = results.map { earlier in
@@ -73,6 +73,7 @@ final class SourceVerification {
                 .failed, "The connector captures no table named \(unknown).",
                 remedy: "Use a qualified name, such as \(tables.first?.name ?? "public.orders").")
         }
+        tablesWithKnownTopics = Set(tables.map(\.name))
         // Without transforms, the topics are known without a query of each table.
         let ownTopics = Set(tables.filter { options.selects($0.name) }.map(\.topic))
         let routed = try tables.filter {
@@ -88,7 +89,7 @@ final class SourceVerification {
         let event: ConnectRecord
         do { event = try reader.sampleEvent(of: table.name) } catch {
             try session.services.interruption.check()
-            areAllTopicsKnown = false
+            tablesWithKnownTopics.remove(table.name)
             return RoutedTable(
                 description: table, topic: table.topic, sample: .failure(error), hasKey: false)
         }

@@ -25,8 +25,9 @@ struct TopicRepair {
 
     /// Returns the number of corrected keys in each topic, once Kafka has the records.
     ///
-    /// - Parameter areAllTopicsKnown: False if an unread table may share a topic to which a transform routes records.
-    func run(_ tables: [RoutedTable], keys: KeyFilter, areAllTopicsKnown: Bool) throws -> [String:
+    /// - Parameter tablesWithKnownTopics: The captured tables that are either among `tables` or have other topics.
+    func run(_ tables: [RoutedTable], keys: KeyFilter, tablesWithKnownTopics: Set<String>) throws
+        -> [String:
         Int64]
     {
         let topics = Set(tables.map { Identifier($0.topic) })
@@ -34,6 +35,10 @@ struct TopicRepair {
         defer { task.endRepair() }
         let scan = SourceScan(session, reader: reader, repairing: keys)
         try scan.readTables(tables)
+        // Any other table, such as a partition that was created meanwhile, may share a topic to which a transform
+        // routes records.
+        let areAllTopicsKnown = try tablesWithKnownTopics.isSuperset(
+            of: reader.tables().map(\.name))
         var templates: [Int: DeletionTemplate] = [:]
         for table in tables {
             // A key may be deleted only if the scan has seen every row of the topic.

@@ -199,7 +199,7 @@ enum S3Settings {
         rules: S3AccessSettings.usageRules + [
             .unsupported(
                 "enable.conditional.writes",
-                reason: "The sink overwrites an object only with the same records."),
+                reason: "The sink uses no conditional writes."),
             .unsupported(
                 "reporter.", reason: "For failed records, set errors.deadletterqueue.topic.name."),
             .requires(compression.name, if: "the format is JsonFormat or ByteArrayFormat") {
