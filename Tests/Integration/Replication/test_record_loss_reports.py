@@ -102,4 +102,7 @@ class Console(BrowserTestCase, RecordLossCase):
         self.browser.go("topics", "orders")
         self.browser.shows("Records missing", ".page-title")
         self.browser.row("partitions", {"Partition": "Partition 0", "Status": "Records missing"})
+        self.browser.shows("Start any stopped replicas")
+        # Only the doctor page lists the remedies that discard data.
+        self.browser.go("doctor")
         self.browser.shows("storage accept-loss")
