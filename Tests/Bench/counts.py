@@ -117,13 +117,14 @@ def count(counter):
     """Returns the count per request, keyed by request name."""
     found = {}
     # An instrumented node is slow. Long timeouts keep the controller from fencing it.
-    with Cluster(1, broker_session_timeout_ms=120_000, broker_heartbeat_interval_ms=20_000) as cluster:
+    timeouts = {"broker_session_timeout_ms": 120_000, "broker_heartbeat_interval_ms": 20_000}
+    # No topic syncs, including the offsets topic. The wake-ups and timers of a sync depend on the disk's speed.
+    with Cluster(1, log_flush_before_ack="false", **timeouts) as cluster:
         node = cluster.nodes[1]
         node.binary, node.prefix = counter.binary, counter.prefix
         cluster.start(timeout=120)
         for topic in ("written", "read"):
-            # Waiting for a disk sync would cause a varying number of wake-ups.
-            cluster.create_topic(topic, flush_before_ack="false")
+            cluster.create_topic(topic)
         # Open one connection on each of the two event loops. A request costs more if another loop owns the partition.
         connections = [frames.Connection(node.port) for _ in range(2)]
         by_name = requests(connections[0])
