@@ -109,7 +109,8 @@ class Requests(OneBroker):
 
     def test_a_store_that_ignores_conditional_writes_is_reported_by_the_backup_and_by_the_restore(self):
         def ignore_conditions(request):
-            del request.headers["If-None-Match"]
+            if request.path.endswith("/write-check"):
+                return 200, {"ETag": '"0"'}, b""
             return self.store.forward(request)
 
         warning = "ignores conditional writes"
