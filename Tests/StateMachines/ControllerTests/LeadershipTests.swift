@@ -187,7 +187,8 @@ struct RandomFailureTests {
         #expect(replayed == cluster.image)
     }
 
-    /// Registers a restarted broker. If the controller waits for silent brokers, one retry after that wait must succeed.
+    /// Registers a restarted broker. If the controller waits for silent brokers, one retry after that wait must
+    /// succeed.
     private func register(_ request: BrokerRegistrationParams, in cluster: inout ControllerFixture)
         throws
     {
