@@ -32,6 +32,8 @@ extension FaultInjector: SwarmPart {
             replaceDisk(of: node)
             return replaced != nil
         }
+        // The repair of a segment cannot yet identify two adjacent batches that both have a wrong base offset.
+        if fault == .baseOffsetDamage, injectedFaults.contains(fault) { return false }
         if fault == .segmentDamage || fault == .baseOffsetDamage {
             let damaged = bitFlipNode.map { cluster[Int($0.rawValue)] }
             return flipBit(
