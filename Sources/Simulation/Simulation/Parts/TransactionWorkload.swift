@@ -11,12 +11,15 @@ final class TransactionWorkload: SwarmPart {
 
     private let cluster: SimulatedCluster
     private let workload: Workload
+    /// The number of producers. A run without other features has time for more transactions.
+    private let producerCount: Int
     private var producers: [SimulatedTransactionalProducer] = []
     private var reader: SimulatedConsumer?
     private var incarnationCount = 0
 
     init(on cluster: SimulatedCluster, _ selection: SwarmSelection) {
         self.cluster = cluster
+        producerCount = selection.features == [.transactions] ? 4 : 2
         history = TransactionHistory { [checker = cluster.checker] in checker.report($0, $1) }
         workload = Workload(
             on: cluster, topic: "transfers", partitionCount: 2,
@@ -27,7 +30,7 @@ final class TransactionWorkload: SwarmPart {
     var workloads: [Workload] { [workload] }
 
     func start() {
-        producers = (0..<2).map(startProducer)
+        producers = (0..<producerCount).map(startProducer)
         // A consumer that falls behind by more than `delete.retention.ms` can miss the markers of a compacted log.
         if !workload.isCompacted { startReading() }
     }
@@ -38,15 +41,15 @@ final class TransactionWorkload: SwarmPart {
         reader?.start()
     }
 
-    /// Starts a producer that takes over its transactional ID from any previous producer. The transactions of producer
-    /// 0 are short, and some of its aborts race with its writes. The other producer usually has an open transaction.
+    /// Starts a producer that takes over its transactional ID from any previous producer. Producer 1 usually has an
+    /// open transaction. The other producers have short transactions, and some of their aborts race with their writes.
     private func startProducer(_ number: Int) -> SimulatedTransactionalProducer {
         incarnationCount += 1
         let producer = SimulatedTransactionalProducer(
             on: cluster.makeClient(), id: "transfer-\(number)", incarnation: incarnationCount,
             workload, usesTransactionV2: cluster.isChosen(oneIn: 2), history: history,
             timeline: cluster.timeline)
-        if number == 0 {
+        if number != 1 {
             producer.pause = .milliseconds(120)
         } else {
             producer.transactionLength = .milliseconds(400)
