@@ -58,12 +58,14 @@ class UnreachableBrokerCase(unittest.TestCase):
         self.assertEqual(errors, [None, None])
 
     def assert_leadership_moves_until_the_fault_ends(self, end_fault):
-        self.wait_for_leaders([2, 2], timeout=FAILOVER_SECONDS)
+        # The followers take turns, so each of two followers takes over one partition.
+        successors = [2, self.partitions()[1].replicas[-1]]
+        self.wait_for_leaders(successors, timeout=FAILOVER_SECONDS)
         eventually(lambda: not self.cluster.nodes[1].is_ready(), lambda: "status 503 from /ready")
         self.assert_writes_are_acknowledged()
         self.tool("topics", "--create", "--topic", "new", "--replica-assignment", "1:3")
         self.wait_for_leaders([3], "new")
-        self.assert_leaders_stay([2, 2], 4)
+        self.assert_leaders_stay(successors, 4)
         self.assertTrue(self.cluster.nodes[2].is_ready() and self.cluster.nodes[3].is_ready())
         self.assertEqual(json.loads(self.tool("status", "--json", check=False).stdout)["health"], "unavailable")
         end_fault()
