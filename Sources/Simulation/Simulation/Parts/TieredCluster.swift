@@ -23,7 +23,7 @@ final class TieredCluster {
     /// The time after which a broker's request to the metadata topic fails.
     static let metadataTimeout = Duration.seconds(20)
     /// The time for which a step waits for uploads to a degraded store before it heals the store.
-    private static let degradedUploadTime = Duration.seconds(45)
+    private static let degradedUploadTime = Duration.seconds(5)
 
     let cluster: SimulatedCluster
     let store: SimulatedObjectStore
