@@ -67,6 +67,9 @@ struct CoordinatorFailoverTests {
         let state = try #require(fixture.state(of: offsets))
         let former = try #require(state.leader)
         let others = state.replicas.filter { $0 != former }
+        // The preferred replica becomes the next leader, wherever the broker's other leaderships go.
+        fixture.workload.admin.assign(others + [former], to: offsets)
+        #expect(cluster.time.advance(atMost: .seconds(1)) { fixture.workload.admin.isIdle })
         // The paused replica stays in the ISR, so it keeps the other two from advancing the high watermark.
         let silent = cluster[Int(others[1].rawValue)]
         silent.pause()

@@ -337,7 +337,9 @@ struct DiskCorruptionTests {
         let size = try #require(words.firstIndex(of: "-s").flatMap { Int(words[$0 + 1]) })
         #expect(size <= whole.count / 2)
         cluster.checker.exempt(node.id)
+        let manifest = try #require(words.firstIndex(of: "hidden").map { words[$0 + 2] })
         node.disk.resize(metadataSegment, to: size)
+        node.disk.remove("/data/__cluster_metadata-0/\(manifest)")
         node.start()
         #expect(cluster.waitUntilAllServing(within: .seconds(10)))
     }
