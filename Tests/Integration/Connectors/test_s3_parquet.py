@@ -14,7 +14,7 @@ from support.connect.sink_test_case import DEAD_LETTERS, PARQUET, S3TestCase
 from support.storage.object_store import needs_seaweedfs
 
 INT64, STRING = {"type": "int64"}, {"type": "string"}
-# A record with another schema completes the previous file.
+# The record whose repetitions complete the files of the earlier records.
 LAST_RECORD = {"schema": struct(last=INT64), "payload": {"last": 0}}
 
 
@@ -44,15 +44,17 @@ def open_with_pyarrow(path):
 class ParquetFiles(S3TestCase):
     def write(self, name, values, **settings):
         """Stores records with a new sink, and returns the paths of local copies of its files in offset order."""
-        self.produce(name, [*values, LAST_RECORD])
-        self.sink(name, flush_size=1_000_000, **PARQUET, **settings)
-        self.wait_for_commit(name, len(values))
+        # The batch ends when the records of the last schema have filled an object.
+        flush_size = len(values) + 1
+        self.produce(name, [*values, *[LAST_RECORD] * flush_size])
+        self.sink(name, flush_size=flush_size, **PARQUET, **settings)
+        self.wait_for_commit(name, len(values) + flush_size)
         paths = []
         for key, body in self.store.objects(f"topics/{name}").items():
             paths.append(os.path.join(self.directory, os.path.basename(key)))
             with open(paths[-1], "wb") as file:
                 file.write(body)
-        return paths
+        return paths[:-1]
 
     def assert_rows(self, path, expected):
         for reader, table in ("pyarrow", open_with_pyarrow(path).read()), ("DuckDB", read_with_duckdb(path)):
