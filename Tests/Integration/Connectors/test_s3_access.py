@@ -125,7 +125,8 @@ class S3Access(S3TestCase):
         while self.sts_requests()[-1]["WebIdentityToken"] != rotated:
             self.assertLess(time.monotonic(), deadline, "the credentials were not replaced")
             self.store_batch("web", end := end + 3)
-        self.assertEqual(set(statuses), {200})
+        # The only other status is the response to the first read of the partition's state, which does not exist yet.
+        self.assertEqual([status for status in statuses if status != 200], [404])
 
     def test_an_aws_profile_assumes_its_role_with_the_access_keys_of_its_source_profile(self):
         config, credentials = self.files / "config", self.files / "credentials"
