@@ -29,7 +29,8 @@ struct TableCheckLedgerTests {
             settingsDigest: settings)
     }
 
-    @Test func `a comparison does not satisfy a request that was made after the comparison began`() {
+    @Test func `a comparison does not satisfy a request that was made after the comparison began`()
+    {
         var ledger = verifiedLedger()
         let ticket = ledger.ticket
         ledger.requestCheck(of: "a", because: "DDL")

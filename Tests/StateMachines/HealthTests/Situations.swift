@@ -43,7 +43,8 @@ extension Situation {
             for id in [BrokerID(1), BrokerID(3)] {
                 guard case .observed(var node)? = $0.nodes[id] else { continue }
                 node.slowReplicas = [
-                    .init(broker: BrokerID(2), path: "/data", latency: .seconds(1), reference: .zero)
+                    .init(
+                        broker: BrokerID(2), path: "/data", latency: .seconds(1), reference: .zero)
                 ]
                 $0.nodes[id] = .observed(node)
             }

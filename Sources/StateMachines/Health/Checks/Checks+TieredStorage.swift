@@ -134,7 +134,10 @@ extension NodeObservations {
             ("an object is corrupt or truncated", [.restoreObjects, .skipRecords])
         case "encryption": ("an encryption key is missing or wrong", [.listEncryptionKeys])
         case "foreign-bucket":
-            ("another cluster uses the same bucket and prefix", [.separatePrefixes, .takeOverPrefix])
+            (
+                "another cluster uses the same bucket and prefix",
+                [.separatePrefixes, .takeOverPrefix]
+            )
         case "metadata":
             (
                 "the topic __remote_log_metadata is unavailable or incomplete",

@@ -100,7 +100,8 @@ extension Remedy {
             "if no backup exists, stop broker \(id.rawValue), accept the loss of each partition on its machine, "
                 + "and start the broker",
             run: "martlet storage accept-loss -c FILE "
-                + Identifier(partition?.description ?? "PARTITION").formattedAsShellOption("partition"))
+                + Identifier(partition?.description ?? "PARTITION").formattedAsShellOption(
+                    "partition"))
     }
 
     static let skipRecords = discarding(
