@@ -127,7 +127,7 @@ public struct JournalState: Sendable {
 
     // MARK: Events
 
-    /// Queues a commit, which consists of encoded entries. Returns nil if the journal has no room. The logs must then
+    /// Queues a commit, which consists of encoded entries. Returns nil if the journal is full. The logs must then
     /// sync their segments, so that no producer waits for space in the journal.
     public mutating func submit(_ commit: SharedBytes, now: Instant) -> [Effect]? {
         precondition(!commit.isEmpty, "a commit must have an entry")

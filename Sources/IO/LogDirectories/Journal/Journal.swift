@@ -145,7 +145,7 @@ public final class Journal: Sendable {
     ///
     /// - Parameter completion: Runs later on `loop`. If its argument is false, the entries are not durable, and their
     ///   logs must sync their segments.
-    /// - Returns: False if the journal has no room. The completion then does not run.
+    /// - Returns: False if the journal is full. The completion then does not run.
     public func submit(
         _ entries: SharedBytes, on loop: any EventLoop, completion: @escaping Completion
     ) -> Bool {

@@ -105,7 +105,7 @@ final class GroupCommit {
         }
     }
 
-    /// Submits commits to the directory's journal. Returns their partitions if the journal has no room.
+    /// Submits commits to the directory's journal. Returns their partitions if the journal is full.
     private func submit(_ group: [JournaledCommit], bytes: Int, in directory: LogDirectoryHandle)
         -> [Partition]
     {
