@@ -471,15 +471,16 @@ class WithMySQL(Failover, BadInput, BinlogTestCase):
             with self.subTest(gtid_mode=mode):
                 self.server = self.start_server(number, f"--gtid-mode={mode}")
                 self.prepare(f"slow{number}", rows=1, snapshot_locking_mode="none", snapshot_lock_timeout_ms=120_000)
-                # No replica acknowledges the next transaction, so the server delays its commit until the timeout.
+                # No replica acknowledges the next transaction, so the server delays its commit.
                 self.sql("""INSTALL PLUGIN rpl_semi_sync_source SONAME 'semisync_source.so';
-                    SET GLOBAL rpl_semi_sync_source_timeout = 15000, GLOBAL rpl_semi_sync_source_enabled = ON""")
+                    SET GLOBAL rpl_semi_sync_source_timeout = 300000, GLOBAL rpl_semi_sync_source_enabled = ON""")
                 before = self.server.binlog_position()
                 writer = threading.Thread(target=self.sql, args=(insert([2]),))
                 writer.start()
                 eventually(lambda: self.server.binlog_position() > before, "the transaction in the binlog")
                 self.start()
                 self.assert_snapshot_warns_after_its_timeout()
+                self.sql("SET GLOBAL rpl_semi_sync_source_enabled = OFF")
                 writer.join()
                 self.assert_converges()
                 self.assertEqual(self.worker.warnings(self.name), "")
