@@ -41,6 +41,7 @@ struct UnreachableLeaderTests {
         }
         fixture.cluster.time.advance(.seconds(15))
         #expect(fixture.state(of: fixture.topicPartition)?.leaderEpoch == epoch)
-        fixture.finish()
+        // A follower that has not responded for so long counts as slow, and rejoins only after a hold time.
+        fixture.finish(inSyncWithin: .seconds(40))
     }
 }

@@ -176,6 +176,12 @@ final class HealthOracle {
             let unexpected = problems?.filter { finding in
                 if finding.isOf(.voterReplaced) { return !hasReplacedVoter }
                 guard finding.isOf(.setAside, .lostRecords) else { return true }
+                // A broker cannot assess a stray log, such as a log whose first sync a power loss has interrupted. The
+                // broker therefore reports its records as committed, and an operator must examine them.
+                let entries = finding.evidence.split(separator: "(").dropFirst()
+                if !entries.isEmpty, entries.allSatisfy({ $0.hasPrefix("stray-log") }) {
+                    return false
+                }
                 return !finding.partitions.allSatisfy {
                     partitionsWithLostRecords.contains($0) || mayHaveLostRecords($0)
                 }
