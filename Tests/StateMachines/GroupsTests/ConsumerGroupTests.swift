@@ -216,7 +216,8 @@ struct ConsumerGroupTests {
         // The member unsubscribes from a second topic before it confirms the first revocation.
         fixture.sendHeartbeat(&one, topics: ["v"]) { $0.owned = everything }
         #expect((one.owned.count, one.epoch) == (1, 1))
-        #expect(fixture.failOver().shard.describeConsumer("g")?.members[0].assigned.count == 1)
+        let reloaded = fixture.failOver().shard.consumers.groups["g"]?.members["one"]
+        #expect([reloaded?.assigned.count, reloaded?.revoking.count] == [1, 8])
         fixture.sendHeartbeat(&one)
         #expect((one.owned.count, one.epoch) == (1, 1))
         // The member subscribes again to a topic that is still in its target assignment.
