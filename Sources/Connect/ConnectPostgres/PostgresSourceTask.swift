@@ -13,7 +13,7 @@ final class PostgresSourceTask: VerifiableSourceTask {
     /// The maximum interval between catalog checks, as a multiple of `status.update.interval.ms`. The default is one
     /// minute.
     private static let idleIntervalsPerCheck = 6
-    /// The interval between catalog checks, as a multiple of the duration of a check.
+    /// After a check of PostgreSQL's system catalogs, the task pauses for this multiple of the check's duration.
     private static let checkPauseFactor = 100
     private static let serverProbeInterval = Duration.seconds(1)
 

@@ -86,7 +86,7 @@ extension RemoteStorageManager {
 }
 
 extension RemoteStorageError {
-    /// True if an object is missing or corrupt. Other errors say nothing about the object.
+    /// True if an object is missing or corrupt. Other errors leave the object's state unknown.
     public var isDamage: Bool {
         switch self {
         case .store(let error): error.kind == .noSuchKey

@@ -58,7 +58,7 @@ public enum JournalGroup {
         do throws(DecodeError) {
             while reader.remaining > 0 { entries.append(try JournalEntry(from: &reader)) }
         } catch {
-            // The checksum matched by chance, so the group counts as corrupt.
+            // A corrupt group can have a matching checksum, so an undecodable group counts as corrupt.
             return nil
         }
         return entries

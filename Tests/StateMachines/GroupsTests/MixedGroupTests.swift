@@ -341,7 +341,7 @@ struct MixedGroupTests {
         var (slow, new) = (FakeConsumer(id: "1"), FakeConsumer(id: "2"))
         fixture.sendHeartbeat(&slow)
         fixture.sendHeartbeat(&new)
-        // The response to this heartbeat asks the member to revoke three partitions.
+        // The response to this heartbeat requires the member to revoke three partitions.
         fixture.sendHeartbeat(&slow)
         func counts() -> [Int]? {
             fixture.shard.describeConsumer("g")?.members.map(\.assigned.count)

@@ -66,7 +66,7 @@ struct RequestFailureTrackerTests {
         #expect(durations == [nil, nil, 0, 1, 2, nil])
     }
 
-    @Test func `the number of streaks is limited, and ended streaks make room`() {
+    @Test func `the number of streaks is limited, and new streaks replace ended streaks`() {
         var tracker = RequestFailureTracker()
         for number in 0...RequestFailureTracker.streaksMax {
             tracker.recordFailure(

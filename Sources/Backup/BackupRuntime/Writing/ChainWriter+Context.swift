@@ -12,7 +12,7 @@ extension ChainWriter {
         var onEvent: (BackupEvent) -> Void
         /// The time before which the rate limit allows no fetch.
         var nextFetchTime = Instant.zero
-        /// The last time at which records were fetched or an object was stored.
+        /// The last time at which the backup fetched records from the cluster or wrote an object to the store.
         var progressTime: Instant
         /// The newest stored point. A new chain continues the timeline of this point.
         var newestPoint: WrittenPoint?

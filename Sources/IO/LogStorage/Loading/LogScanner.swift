@@ -197,7 +197,7 @@ struct LogScanner {
             return fault
         }
         if let fault = damage(upToEndOf: claim) { return fault }
-        // A corrupt batch that fills the rest of the file ends at the next segment, or where its own header says.
+        // A corrupt batch that fills the rest of the file ends at the next segment, or at the offset in its header.
         if claim == nil, let header = try search.header(at: point.position),
             point.position + header.sizeInBytes == search.end
         {

@@ -44,7 +44,7 @@ extension PartitionLog {
         return true
     }
 
-    /// Durably withdraws what the manifest says about the epochs of the batches from a position on.
+    /// Durably withdraws the manifest's claims about the epochs of the batches from a position on.
     private func forgetSpans(from first: Segment, at position: Int, _ offset: Offset)
         throws(LogError)
     {

@@ -145,8 +145,8 @@ extension PartitionLog {
         }
     }
 
-    /// Makes sure that recovery can tell a valid gap before a new segment at `base` from the lost end of the previous
-    /// segment. This blocks on disk I/O only for a gap, or if the log rolls before its first flush or after a
+    /// Makes sure that recovery can distinguish a valid gap before a new segment at `base` from the lost end of the
+    /// previous segment. This blocks on disk I/O only for a gap, or if the log rolls before its first flush or after a
     /// truncation.
     func storeManifestBeforeRoll(to base: Offset) throws(LogError) {
         let head = local.manifest.head

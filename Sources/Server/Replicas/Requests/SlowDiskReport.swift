@@ -10,8 +10,8 @@ package import Wire
 /// (decision 0355). A follower with a healthy disk sends no report, and Apache Kafka ignores the field.
 package struct SlowDiskReport: Equatable {
     static let tag: UInt32 = 0x4d53
-    /// The size of the directory ID and of two latencies in milliseconds (int32), which are -1 without a
-    /// `confirmation`. The rest of the field is the path in UTF-8.
+    /// The size in bytes of the fixed part of the tagged field: the directory ID, and two int32 latencies in
+    /// milliseconds. Both latencies are -1 if `confirmation` is nil. The directory's path follows in UTF-8.
     private static let fixedSize = 24
     private static let pathBytesMax = 512
 

@@ -150,7 +150,7 @@ extension NodeObservations {
 }
 
 extension TieredPartitionStatus {
-    /// The time for which an upload may make no progress, in addition to the time for transferring the segment.
+    /// An upload counts as stalled once it has taken this much longer than the expected transfer time of its segment.
     private static let uploadStallMax = Duration.seconds(20)
     /// The lowest expected transfer rate. A broker cannot observe the progress of the transfer of one object.
     private static let bytesPerSecondMin: Int64 = 4 << 20

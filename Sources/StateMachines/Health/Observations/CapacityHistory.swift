@@ -23,7 +23,7 @@ package struct CapacityHistory: Sendable {
     package init() {}
 
     package mutating func record(total: Int64, free: Int64, at now: Instant) {
-        // The history of a file system that was resized says nothing about its future.
+        // After a file system was resized, its earlier samples cannot predict when it will be full.
         if latest?.capacity.total != total { samples = [] }
         latest = (Capacity(total: total, free: free), now)
         if let last = samples.last, now - last.start < Self.resolution {

@@ -35,7 +35,7 @@ public struct LogManifest: Hashable, Sendable {
     public var bodyEnd: LogPoint? { body[head.body.claimed].last?.end }
 
     /// Moves the synced point to the end of `last`, which may be below the previous synced point. If the head has no
-    /// room for all spans, the synced point stays behind until the body is replaced.
+    /// space for all spans, the synced point stays behind until the body is replaced.
     ///
     /// - Parameter earlier: Returns the log's spans that end after a point and before the end of `last`.
     public mutating func claim(upTo last: LogSpan, earlier: (_ after: LogPoint?) -> [LogSpan]) {

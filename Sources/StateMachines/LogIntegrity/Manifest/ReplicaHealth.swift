@@ -1,6 +1,6 @@
 public import Model
 
-/// The answer to the question of what a replica's log has lost. Elections, fetches, repairs, compaction, tiering and
+/// The description of the records that a replica's log has lost. Elections, fetches, repairs, compaction, tiering and
 /// the health reports all use this value.
 public struct ReplicaHealth: Hashable, Sendable {
     /// The evidence that a log may lack acknowledged records at its end. It is stored in the manifest until the replica

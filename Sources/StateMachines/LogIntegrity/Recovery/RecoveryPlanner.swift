@@ -8,7 +8,7 @@ public import Model
 public struct RecoveryPlanner: Sendable {
     private let evidence: RecoveryEvidence
     private var head: ManifestHead? { evidence.manifest?.head }
-    /// The spans with bytes that apply to the files, by segment.
+    /// The manifest's non-empty spans outside the swap range, by the base offset of their segment.
     private let claims: [Offset: [LogSpan]]
     /// The offset ranges in which the manifest lists records or a known loss, one for each segment.
     private let claimedRanges: [Range<Offset>]
@@ -75,7 +75,7 @@ public struct RecoveryPlanner: Sendable {
         }
     }
 
-    /// Returns true if the manifest says nothing about a segment, although the segment may have valid gaps.
+    /// Returns true if the manifest has no claim on a segment, although the segment may have valid gaps.
     private func isAdopted(_ base: Offset) -> Bool {
         guard let head else { return true }
         guard !claimedRanges.contains(where: { $0.contains(base) }) else { return false }
