@@ -5,7 +5,7 @@ struct SizeTests {
     private let tree = SourceTree.shared
     private static let fileMax = 500
     /// The limit for `Package.swift`. SwiftPM needs a single manifest file, which grows with every target.
-    private static let manifestMax = 550
+    private static let manifestMax = 560
     private static let functionMax = 70
     private static let columnsMax = 120
 

@@ -3,11 +3,11 @@ public import Configuration
 internal import Controller
 internal import KRaftServer
 internal import KafkaAPIs
-internal import LogCleaning
 internal import LogManager
 internal import Metadata
 internal import Model
 public import Ports
+internal import ReplicaRecovery
 internal import Replicas
 internal import Replication
 internal import RequestDispatch
@@ -162,7 +162,7 @@ public final class BrokerServer: Sendable {
                 shard.connect(to: group)
                 shard.connect(to: cluster, as: controlPlane)
                 shard.start()
-                shard.cleaningManager.startCleaning()
+                shard.startCleanerAndScrubber()
             }
         }
         listenerShard?.post { $0.connect(to: cluster, as: controlPlane) }

@@ -1,8 +1,10 @@
 internal import ClusterMembership
+package import Controller
 internal import Coordinators
 package import LogManager
 package import Metadata
 package import Model
+internal import ReplicaRecovery
 internal import Replicas
 package import Replication
 internal import RequestPipeline
@@ -31,7 +33,7 @@ extension Shard: MetadataListener {
             context.node.clientTelemetry.reloadSubscriptions(from: next)
         }
         if context.servesDeadLetterQueues != usedDeadLetterQueues { shares.settingsChanged() }
-        replicaManager.deletedLogs.metadataChanged(isReload: placement.mustReconcile)
+        recoveryManager.deletedLogs.metadataChanged(isReload: placement.mustReconcile)
         if placement.mustReconcile {
             brokerSettingsChanged()
             placement.reconcile()
@@ -98,7 +100,11 @@ extension Shard: MetadataListener {
     package func snapshotLoaded() { replicaManager.placement.mustReconcile = true }
 
     package func advanceRestores(appliedByAll: Offset) -> (MetadataImage, RestoreProgress) {
-        (context.image, replicaManager.deletedLogs.advance(appliedByAll: appliedByAll))
+        (context.image, recoveryManager.deletedLogs.advance(appliedByAll: appliedByAll))
+    }
+
+    package func logEnd(for request: LogEndRequest) -> ReplicaLogEnd? {
+        replicaManager.partitions[request.key]?.logEnd(for: request)
     }
 
     package func updateAuthorizer(_ authorizer: Authorizer) {

@@ -1,9 +1,10 @@
 package import ClusterMembership
 package import Coordinators
-package import LogCleaning
+internal import LogCleaning
 package import LogManager
 package import Model
 package import Ports
+package import ReplicaRecovery
 package import Replicas
 package import RequestPipeline
 package import ServerCore
@@ -18,7 +19,7 @@ package final class Shard {
     package let appender: RecordAppender
     package let fetchSessions: FetchSessionManager
     let fetcherManager: ReplicaFetcherManager
-    package let cleaningManager: LogCleaningManager
+    package let recoveryManager: RecoveryManager
     package let coordinatorManager: CoordinatorManager
     package let connectionManager: ConnectionManager
     package let topicWaiter: TopicWaiter
@@ -45,14 +46,15 @@ package final class Shard {
         appender = RecordAppender(replicaManager)
         fetchSessions = FetchSessionManager(replicaManager)
         fetcherManager = ReplicaFetcherManager(replicaManager)
-        cleaningManager = LogCleaningManager(replicaManager)
+        recoveryManager = RecoveryManager(replicaManager)
         topicWaiter = TopicWaiter(context: context)
         coordinatorManager = CoordinatorManager(
             replicaManager: replicaManager, appender: appender, topicWaiter: topicWaiter)
         connectionManager = ConnectionManager(context: context)
         replicaManager.partitionListener = self
         replicaManager.followerListener = fetcherManager
-        replicaManager.corruptionListener = cleaningManager
+        replicaManager.corruptionListener = recoveryManager
+        replicaManager.deletedLogListener = recoveryManager.deletedLogs
         replicaManager.transactionCoordinator = coordinatorManager
     }
 
@@ -84,6 +86,13 @@ package final class Shard {
             shares.updateGauges()
             start()
         }
+    }
+
+    /// Starts the periodic log cleaner and the periodic log scrubber.
+    package func startCleanerAndScrubber() {
+        let cleaner = LogCleaner(replicaManager: replicaManager)
+        cleaner.start()
+        recoveryManager.startScrubbing(notifying: cleaner)
     }
 
     /// Drops the references to the control plane.

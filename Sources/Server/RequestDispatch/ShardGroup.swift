@@ -2,6 +2,7 @@ package import ClusterMembership
 internal import Coordinators
 package import LogManager
 package import Ports
+package import ReplicaRecovery
 internal import Replicas
 internal import ServerCore
 

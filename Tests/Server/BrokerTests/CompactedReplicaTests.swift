@@ -1,9 +1,9 @@
 import Bytes
-import LogCleaning
 import LogStorage
 import Model
 import Ports
 import Records
+import ReplicaRecovery
 import Replication
 import Telemetry
 import TestSupport
@@ -117,7 +117,7 @@ struct CompactedReplicaTests {
             "replica.alter.log.dirs.io.max.bytes.per.second=100000"
         ])
         replica.partition.move(to: replica.directories[1])
-        replica.shard.cleaningManager.startCleaning()
+        replica.shard.startCleanerAndScrubber()
         replica.loop.run(.seconds(10))
         #expect(replica.partition.future != nil)
         #expect(replica.partition.log.cleanedUpTo == .zero)
@@ -136,7 +136,7 @@ struct CompactedReplicaTests {
         let id = replica.directories[0].id
         shard.replicaManager.maintenance.recoveryRound = 1
         let points = try #require(shard.replicaManager.maintenance.offsets(.recoveryPoint)[id])
-        shard.cleaningManager.startCleaning()
+        shard.startCleanerAndScrubber()
         replica.loop.run(.seconds(10))
         #expect(log.cleanedUpTo == .zero)
         shard.replicaManager.maintenance.recoveryPointsWritten(points, in: id, of: 1)
@@ -149,7 +149,7 @@ struct CompactedReplicaTests {
         let replica = try CompactedReplica([
             "log.cleanup.policy=compact,delete", "log.retention.bytes=1",
         ])
-        replica.shard.cleaningManager.startCleaning()
+        replica.shard.startCleanerAndScrubber()
         replica.loop.run(.seconds(10)) { replica.partition.log.cleanedUpTo > .zero }
         #expect(replica.partition.log.logStartOffset > .zero)
     }
@@ -159,7 +159,7 @@ struct CompactedReplicaTests {
             "replica.alter.log.dirs.io.max.bytes.per.second=100000",
             "log.cleaner.io.max.bytes.per.second=1000000",
         ])
-        replica.shard.cleaningManager.startCleaning()
+        replica.shard.startCleanerAndScrubber()
         replica.loop.run(.seconds(10)) { replica.partition.log.isCleaning }
         #expect(replica.partition.log.isCleaning)
         replica.partition.move(to: replica.directories[1])
@@ -178,14 +178,14 @@ struct CompactedReplicaTests {
         var corrupted = intact
         corrupted[300_000] ^= 4
         replica.disk.write(corrupted, to: CompactedReplica.path)
-        replica.shard.cleaningManager.startCleaning()
+        replica.shard.startCleanerAndScrubber()
         replica.loop.run(.seconds(10))
         #expect(replica.partition.log.cleanedUpTo == .zero)
         #expect(replica.metrics().contains("\(name) 1\n"))
         // No other replica exists to repair the corrupt range from.
         #expect(replica.partition.corruptRanges.map(\.isUnrepaired) == [true])
         replica.disk.write(intact, to: CompactedReplica.path)
-        replica.shard.cleaningManager.corruptionRepaired(in: replica.partition.key)
+        replica.shard.recoveryManager.corruptionRepaired(in: replica.partition.key)
         replica.loop.run(.seconds(10))
         #expect(replica.partition.log.cleanedUpTo > .zero)
         #expect(replica.metrics().contains("\(name) 0\n"))

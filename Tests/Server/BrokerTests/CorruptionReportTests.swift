@@ -1,5 +1,4 @@
 import Bytes
-import LogCleaning
 import LogStorage
 import Model
 import TestSupport
@@ -23,7 +22,7 @@ struct CorruptionReportTests {
     /// Creates a leader with three records, whose offset 1 is being repaired.
     init() throws {
         replica = try VirtualReplica(3)
-        replica.shard.cleaningManager.startCleaning()
+        replica.shard.startCleanerAndScrubber()
         partition.addCorruptRange(CorruptRange(from: 1, to: 2))
     }
 

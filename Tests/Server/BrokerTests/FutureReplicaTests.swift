@@ -1,4 +1,3 @@
-import LogCleaning
 import LogStorage
 import Model
 import Ports
@@ -140,7 +139,7 @@ struct UnrepairedCorruptRangeTests {
     private func replica() throws -> VirtualReplica {
         let replica = try VirtualReplica(3, ["log.cleanup.policy=compact"])
         replica.lead(by: 2, in: 1)
-        replica.shard.cleaningManager.startCleaning()
+        replica.shard.startCleanerAndScrubber()
         replica.partition.addCorruptRange(CorruptRange(from: 1, to: 2))
         return replica
     }

@@ -1,5 +1,4 @@
 import InternalRecords
-import LogCleaning
 import LogStorage
 import Metadata
 import Model
@@ -43,7 +42,7 @@ struct HeldDeletionTests {
     @Test func `compaction starts only after the deletion hold has ended`() throws {
         let replica = try CompactedReplica()
         try replica.shard.holdDeletions(true)
-        replica.shard.cleaningManager.startCleaning()
+        replica.shard.startCleanerAndScrubber()
         replica.loop.run(.seconds(10))
         #expect(replica.partition.log.cleanedUpTo == .zero)
         try replica.shard.holdDeletions(false)

@@ -8,6 +8,7 @@ import TestSupport
 import Testing
 
 @testable import LogManager
+@testable import ReplicaRecovery
 @testable import Replicas
 @testable import RequestDispatch
 @testable import ServerCore

@@ -109,7 +109,7 @@ package final class DeletedLogInventory: Sendable {
     ///
     /// - Parameter deleted: The paths of the directories that have the `-delete` suffix.
     /// - Returns: The paths in `deleted` that are not retained.
-    func load(
+    package func load(
         _ deleted: [String], in directory: LogDirectoryHandle, on fileSystem: any FileSystem,
         now: Timestamp
     ) throws(LogError) -> [String] {

@@ -23,4 +23,12 @@ package struct LoadedLog {
         self.isFuture = isFuture
         self.isDuplicate = isDuplicate
     }
+
+    /// Returns the error message for duplicate logs that an operator must resolve.
+    package static func errorMessage(ofDuplicates name: TopicPartition, at paths: [String])
+        -> String
+    {
+        "\(name) has duplicate logs in \(paths.joined(separator: " and in ")). Keep the complete "
+            + "one, which is usually in the directory that did not fail, and move the other away."
+    }
 }

@@ -39,7 +39,7 @@ package struct LocationMarker: Sendable {
     }
 
     /// Returns true if the directory's files include a marker, and that marker describes another location.
-    func differs(from files: [String]) -> Bool {
+    package func differs(from files: [String]) -> Bool {
         !files.contains(name) && files.contains { $0.hasPrefix(Self.prefix) }
     }
 

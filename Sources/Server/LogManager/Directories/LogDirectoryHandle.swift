@@ -180,7 +180,7 @@ package final class LogDirectoryHandle: Sendable {
 
     /// Empties the journal, so that it accepts commits. The previous process's entries must have been replayed and
     /// synced. On a full disk, the journal stays closed and the directory is marked as full. Blocks on disk I/O.
-    func openJournal(_ node: Node) throws(LogError) {
+    package func openJournal(_ node: Node) throws(LogError) {
         guard let journal, !journal.isOpen, !isOffline else { return }
         let diskBytes: Int64
         do throws(FileError) { diskBytes = try node.world.fileSystem.totalBytes(at: path) } catch {

@@ -66,7 +66,7 @@ package struct RegistrationFile: Sendable {
     }
 
     /// Returns the stored registration, or nil if the file is missing or unreadable.
-    func read() -> StoredRegistration? {
+    package func read() -> StoredRegistration? {
         let lines = lines
         guard let epoch = lines.first.flatMap({ Int64($0.prefix { $0 != " " }) }) else {
             return nil

@@ -22,7 +22,7 @@ package struct ReplicaMoveMarker: Hashable, Sendable {
     }
 
     /// Parses a marker's file name. Returns nil for any other file.
-    init?(fileName: String, in sourcePath: String) {
+    package init?(fileName: String, in sourcePath: String) {
         let parts = fileName.split(separator: ".")
         guard parts.count == 4, fileName.hasPrefix(Self.prefix + "."),
             let topic = UUID(String(parts[1])), let partition = Int32(parts[2]),

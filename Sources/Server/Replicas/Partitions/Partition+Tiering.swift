@@ -126,7 +126,7 @@ extension Partition {
         guard isWaitingToLead else { return }
         remoteEndCheck = .finished(assigned.leaderEpoch)
         becomeLeader(assigned, isFromResponse: false)
-        replicaManager.deletedLogs.endTransactionsFromBeforeDeletion(in: self)
+        replicaManager.deletedLogListener?.endTransactionsFromBeforeDeletion(in: self)
         abortTransactionsWithLostMarkers()
     }
 

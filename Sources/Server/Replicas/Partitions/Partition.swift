@@ -60,8 +60,6 @@ package final class Partition {
     private var isFlushArmed = false
     /// The corrupt ranges found in this log that have not been repaired.
     package var corruptRanges: [CorruptRange] = []
-    /// The leadership transfer in progress, if this leader has a corrupt range and is looking for a successor.
-    package var leadershipTransfer: LeadershipTransfer?
     /// True after the log directory has failed. Reads and writes then return KAFKA_STORAGE_ERROR.
     package private(set) var isOffline = false
 
@@ -238,7 +236,7 @@ package final class Partition {
         roleState = .idle(highWatermark: highWatermark)
         if wasLeader {
             uncommittedAckEnd = .zero
-            leadershipTransfer?.end()
+            replicaManager.corruptionListener?.endLeadershipTransfer(of: key)
             replicaManager.partitionListener?.leadershipEnded(self)
             failWaiters(.notLeaderOrFollower)
             fetchWatches.fireAll()
@@ -302,6 +300,15 @@ package final class Partition {
             acknowledged(upTo: log.logEndOffset)
             syncByPolicy()
         }
+    }
+
+    /// Starts to sync the log to disk if the log has unsynced records, and returns true in that case. Returns false if
+    /// all records are synced, or if the topic disables `flush.before.ack`. After a broker was killed, its log can have
+    /// records that are only in the page cache.
+    package func startSyncOfUnsyncedRecords() -> Bool {
+        guard settings.flushBeforeAck, log.durableOffset < log.logEndOffset else { return false }
+        replicaManager.groupCommit.add(self)
+        return true
     }
 
     /// Applies `flush.messages` and `flush.ms` to a topic that does not sync before acknowledging.

@@ -22,7 +22,7 @@ extension ReplicaLifecycleManager {
         for key in duplicateLogs.map(\.key) {
             guard let logs = undecided[key] else { continue }
             guard let chosen = chooseLog(among: logs, by: context.image.partition(key)) else {
-                let fault = StartupLogLoader.errorMessage(
+                let fault = LoadedLog.errorMessage(
                     ofDuplicates: logs[0].name, at: logs.map { $0.directory.path(of: $0.name) })
                 context.controlPlane?.run { $0.fail(fault) }
                 return false

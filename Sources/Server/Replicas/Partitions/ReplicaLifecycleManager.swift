@@ -9,7 +9,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// Opens and removes a shard's replicas as the metadata assigns them, and chooses their log directories.
-package final class ReplicaLifecycleManager: LoadedLogListener {
+package final class ReplicaLifecycleManager {
     unowned let replicaManager: ReplicaManager
     let context: ShardContext
     /// The logs that exist in more than one log directory at startup. They stay in this list until the metadata shows
@@ -76,7 +76,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
         apply(change.after, to: change.key, of: change.topic)
     }
 
-    func apply(_ state: PartitionImage, to key: PartitionKey, of topic: Identifier) {
+    package func apply(_ state: PartitionImage, to key: PartitionKey, of topic: Identifier) {
         guard let partition = replicaManager.partitions[key] ?? open(state, key, of: topic) else {
             failedToOpen.insert(key)
             return
@@ -85,7 +85,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
         replicaManager.partitions[key] = partition
         guard !waitsForOfflineDuplicate(partition, state) else { return }
         partition.apply(ReplicaAssignmentState(state))
-        replicaManager.deletedLogs.endTransactionsFromBeforeDeletion(in: partition)
+        replicaManager.deletedLogListener?.endTransactionsFromBeforeDeletion(in: partition)
         reportDirectory(of: partition)
     }
 
@@ -169,7 +169,9 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
     private func open(_ state: PartitionImage, _ key: PartitionKey, of topic: Identifier)
         -> Partition?
     {
-        guard !replicaManager.deletedLogs.defersOpening(key, of: topic, state) else { return nil }
+        guard replicaManager.deletedLogListener?.defersOpening(key, of: topic, state) != true else {
+            return nil
+        }
         guard let directory = chooseDirectory(of: key, in: topic, state) else { return nil }
         var isOpen = false
         defer { if !isOpen { replicaManager.storage.removeReplica(directory) } }
@@ -217,7 +219,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
 
     private static let openRetryBackoff = Duration.milliseconds(20)
 
-    func openLater(_ key: PartitionKey) {
+    package func openLater(_ key: PartitionKey) {
         if unopened.isEmpty {
             context.loop.scheduleTimer(at: context.loop.now + Self.openRetryBackoff) {
                 self.openWaiting()
@@ -280,7 +282,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
     ///
     /// - Parameter isStray: True if no deletion is known to have been requested. The files are then kept as a stray
     ///   log. During the deletion hold, every log that has records is kept as a stray log.
-    func discard(_ partition: Partition, isStray: Bool = false) {
+    package func discard(_ partition: Partition, isStray: Bool = false) {
         let isHeld = context.isDeletionHeld && partition.log.size > 0
         partition.retire()
         // Keep the move markers if a duplicate log of this replica stays in use.
@@ -291,7 +293,9 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
             context.controlPlane?.run { $0.requestCheckpoints() }
         }
         // Outdated metadata can show a topic as deleted although the topic was undeleted and has received records.
-        if !(isStray && isHeld), replicaManager.deletedLogs.retain(partition) { return }
+        if !(isStray && isHeld), replicaManager.deletedLogListener?.retain(partition) == true {
+            return
+        }
         guard isStray || isHeld else {
             remove(partition.log, of: partition, in: partition.directory)
             context.node.log.info("replicaRemoved", ["partition": partition.name])
@@ -324,7 +328,7 @@ package final class ReplicaLifecycleManager: LoadedLogListener {
         failedToOpen.remove(key)
         guard let (name, directory) = unreadable.removeValue(forKey: key), !directory.isOffline
         else { return }
-        replicaManager.deletedLogs.unreadableLogRemoved(key, name: name, in: directory)
+        replicaManager.deletedLogListener?.unreadableLogRemoved(key, name: name, in: directory)
         directory.markCheckpointsStale(name)
         context.controlPlane?.run { $0.requestCheckpoints() }
         let (path, fileSystem) = (directory.path(of: name), context.node.world.fileSystem)

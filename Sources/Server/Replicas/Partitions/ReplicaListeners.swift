@@ -1,3 +1,5 @@
+package import LogManager
+package import Metadata
 package import Model
 package import Transactions
 
@@ -35,6 +37,22 @@ package protocol CorruptionListener: AnyObject {
     func corruptionRepaired(in key: PartitionKey)
     /// Called after the whole log has been replaced.
     func logReplaced(_ key: PartitionKey)
+    /// Called when a leadership transfer away from a corrupt leader cannot continue, because the leadership has ended
+    /// or the controller has rejected the change.
+    func endLeadershipTransfer(of key: PartitionKey)
+}
+
+/// Retains the logs of deleted topics, and supplies the logs of undeleted topics.
+package protocol DeletedLogListener: AnyObject {
+    /// Called when a replica is removed. Returns true if the listener has taken over the replica's log.
+    func retain(_ partition: Partition) -> Bool
+    /// Called when a replica is removed whose log could not be opened.
+    func unreadableLogRemoved(
+        _ key: PartitionKey, name: TopicPartition, in directory: LogDirectoryHandle)
+    /// Returns true if a new replica must not be created yet, because a retained log may become its log.
+    func defersOpening(_ key: PartitionKey, of topic: Identifier, _ state: PartitionImage) -> Bool
+    /// Called when a replica may have become the leader of an undeleted topic.
+    func endTransactionsFromBeforeDeletion(in partition: Partition)
 }
 
 /// Checks with the transaction coordinator that a partition is part of a producer's transaction (KIP-890).

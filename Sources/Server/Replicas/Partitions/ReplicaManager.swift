@@ -1,5 +1,5 @@
 package import LogManager
-internal import LogStorage
+package import LogStorage
 internal import Metadata
 package import Model
 package import Ports
@@ -31,7 +31,6 @@ package final class ReplicaManager {
     package var isolation = LeaderIsolationDetector.Status()
     package let topicSettings: TopicSettingsCache
     package private(set) lazy var placement = ReplicaLifecycleManager(self)
-    package private(set) lazy var deletedLogs = DeletedLogRestorer(self)
     package private(set) lazy var maintenance = LogMaintenance(self)
     /// The transactional batches that are waiting for their coordinator.
     package private(set) lazy var transactionVerifier = TransactionVerifier(self)
@@ -41,6 +40,7 @@ package final class ReplicaManager {
     package unowned var partitionListener: (any PartitionListener)?
     package unowned var followerListener: (any FollowerListener)?
     package unowned var corruptionListener: (any CorruptionListener)?
+    package unowned var deletedLogListener: (any DeletedLogListener)?
     package unowned var transactionCoordinator: (any TransactionCoordinatorClient)?
 
     /// The shard's access to tiered storage, or nil if the broker has none. The manager owns this component.
@@ -81,7 +81,7 @@ package final class ReplicaManager {
     }
 
     /// Sends an ISR change to the controller. The result is delivered to `handleAlterPartitionOutcome`.
-    func propose(_ change: ISRChange, for partition: Partition) {
+    package func propose(_ change: ISRChange, for partition: Partition) {
         context.metrics.isrChangeProposed(
             isShrink: change.members.count < partition.assigned.inSyncReplicas.count)
         let (before, after) = (
@@ -120,7 +120,7 @@ package final class ReplicaManager {
         case .rejected:
             context.metrics.isrChangeFailed()
             partition.leader?.changeFailed(proposal.change)
-            partition.leadershipTransfer?.end()
+            corruptionListener?.endLeadershipTransfer(of: partition.key)
         case .superseded:
             context.metrics.isrChangeFailed()
         case .retriable:
@@ -147,7 +147,7 @@ package final class ReplicaManager {
 
     /// Fails a log directory. Its replicas go offline on all loops, and the next heartbeat reports it to the
     /// controller.
-    func failDirectory(_ directory: LogDirectoryHandle, _ error: LogError, _ name: TopicPartition) {
+    package func failDirectory(_ directory: LogDirectoryHandle, _ error: LogError, _ name: TopicPartition) {
         guard directory.fail() else { return }
         let id = directory.id
         context.node.log.error(

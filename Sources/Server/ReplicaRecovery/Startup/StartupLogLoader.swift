@@ -1,7 +1,9 @@
 internal import Configuration
+package import LogManager
 internal import LogStorage
 package import Model
 package import Ports
+internal import Replicas
 package import ServerCore
 internal import Synchronization
 internal import Telemetry
@@ -255,19 +257,11 @@ package final class StartupLogLoader: Sendable {
                 state.withLock { state in
                     state.duplicateLogs.insert(name)
                     if lacksTopicID {
-                        state.errorMessage = Self.errorMessage(ofDuplicates: name, at: paths)
+                        state.errorMessage = LoadedLog.errorMessage(ofDuplicates: name, at: paths)
                     }
                 }
             }
         }
-    }
-
-    /// Returns the error message for duplicate logs that an operator must resolve.
-    package static func errorMessage(ofDuplicates name: TopicPartition, at paths: [String])
-        -> String
-    {
-        "\(name) has duplicate logs in \(paths.joined(separator: " and in ")). Keep the complete "
-            + "one, which is usually in the directory that did not fail, and move the other away."
     }
 
     /// Makes each future log that has no current log the partition's current log. Such a future log is complete,

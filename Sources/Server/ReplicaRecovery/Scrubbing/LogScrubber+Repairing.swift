@@ -32,16 +32,17 @@ extension LogScrubber {
                 scrubber.repair(run, corruption, isFirstReport: isFirstReport)
             }
         }
-        guard partition.leader != nil, partition.leadershipTransfer == nil else {
+        guard partition.leader != nil, leadershipTransfers[partition.key] == nil else {
             return repair(run, corruption, isFirstReport: isFirstReport)
         }
-        let handover = LeadershipTransfer(
+        let transfer = LeadershipTransfer(
             partition, at: corruption.offset, replicaManager: replicaManager
-        ) {
-            [weak self] in self?.repair(run, corruption, isFirstReport: isFirstReport)
+        ) { [weak self] in
+            self?.leadershipTransfers[partition.key] = nil
+            self?.repair(run, corruption, isFirstReport: isFirstReport)
         }
-        partition.leadershipTransfer = handover
-        handover.begin()
+        leadershipTransfers[partition.key] = transfer
+        transfer.begin()
     }
 
     /// Tries to correct a flipped bit in a batch header, because no other replica supplies the batch. Calls `otherwise`

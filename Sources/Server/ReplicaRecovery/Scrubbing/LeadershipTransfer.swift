@@ -1,7 +1,8 @@
 internal import Bytes
-package import Model
+internal import Model
 internal import Ports
 internal import Records
+internal import Replicas
 internal import Replication
 internal import ServerCore
 internal import Telemetry
@@ -12,7 +13,7 @@ internal import Telemetry
 ///
 /// The leader stays if no replica is intact, if the controller rejects the change (as Kafka's controllers do), or on
 /// timeout.
-package final class LeadershipTransfer {
+final class LeadershipTransfer {
     /// The timeout for the proposed leader change to appear in the metadata.
     private static let timeout = Duration.seconds(5)
 
@@ -28,7 +29,7 @@ package final class LeadershipTransfer {
     private let completion: () -> Void
     private var isDone = false
 
-    package init(
+    init(
         _ partition: Partition, at offset: Offset, replicaManager: ReplicaManager,
         completion: @escaping () -> Void
     ) {
@@ -44,7 +45,7 @@ package final class LeadershipTransfer {
     }
 
     /// Fetches the corrupt range from the next candidate to check whether its copy is intact.
-    package func begin() {
+    func begin() {
         guard partition.leader != nil, let candidate = candidates.popLast() else { return end() }
         reader.read(from: offset, at: candidate) { [weak self] result in
             guard let self, !self.isDone else { return }
@@ -89,7 +90,6 @@ package final class LeadershipTransfer {
         reader.close()
         if let timer { context.loop.cancelTimer(timer) }
         timer = nil
-        partition.leadershipTransfer = nil
         // The replica may be in the middle of becoming a follower.
         context.loop.atEndOfIteration { [completion] in completion() }
     }

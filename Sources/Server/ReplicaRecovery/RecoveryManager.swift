@@ -1,19 +1,25 @@
+package import LogCleaning
 package import Model
 package import Replicas
 
-/// Runs the log cleaner and the log scrubber of one shard, and notifies them of corruption.
-package final class LogCleaningManager: CorruptionListener {
+/// The recovery components of one shard. The manager owns the log scrubber and the restorer of deleted logs, and passes
+/// the replicas' reports of corruption to the scrubber.
+package final class RecoveryManager: CorruptionListener {
+    package let deletedLogs: DeletedLogRestorer
     private let replicaManager: ReplicaManager
     private var cleaner: LogCleaner?
     private var scrubber: LogScrubber?
 
-    package init(_ replicaManager: ReplicaManager) { self.replicaManager = replicaManager }
+    package init(_ replicaManager: ReplicaManager) {
+        self.replicaManager = replicaManager
+        deletedLogs = DeletedLogRestorer(replicaManager)
+    }
 
-    /// Starts the periodic log cleaner and log scrubber.
-    package func startCleaning() {
-        let cleaner = LogCleaner(replicaManager: replicaManager)
+    /// Starts the log scrubber.
+    ///
+    /// - Parameter cleaner: The shard's log cleaner, which resumes the compaction of a log after each repair.
+    package func startScrubbing(notifying cleaner: LogCleaner) {
         self.cleaner = cleaner
-        cleaner.start()
         let scrubber = LogScrubber(replicaManager: replicaManager)
         self.scrubber = scrubber
         scrubber.start()
@@ -38,5 +44,9 @@ package final class LogCleaningManager: CorruptionListener {
     /// Schedules a log scrubber check of an offset range in which a read found corrupt data.
     package func reportCorruption(in key: PartitionKey, _ range: Range<Offset>) {
         scrubber?.scheduleUrgentCheck(at: key, range)
+    }
+
+    package func endLeadershipTransfer(of key: PartitionKey) {
+        scrubber?.leadershipTransfers[key]?.end()
     }
 }

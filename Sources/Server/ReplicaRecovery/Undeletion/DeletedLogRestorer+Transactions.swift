@@ -1,9 +1,8 @@
-internal import Bytes
 internal import LogStorage
 internal import Metadata
 internal import Model
 internal import ProducerState
-internal import Records
+package import Replicas
 internal import ServerCore
 internal import Telemetry
 
@@ -12,7 +11,7 @@ internal import Telemetry
 extension DeletedLogRestorer {
     /// Appends a marker for each such transaction if this replica is the leader. The marker commits the transaction if
     /// its coordinator has reported the commit, and aborts the transaction otherwise.
-    func endTransactionsFromBeforeDeletion(in partition: Partition) {
+    package func endTransactionsFromBeforeDeletion(in partition: Partition) {
         guard partition.leader != nil, let producers = partition.log.producers,
             !producers.open.isEmpty,
             let topic = context.image.deletedTopic(owningLogsOf: partition.key.topicID),
@@ -42,21 +41,5 @@ extension DeletedLogRestorer {
         for partition in partitions.sorted(by: { $0.name < $1.name }) {
             endTransactionsFromBeforeDeletion(in: partition)
         }
-    }
-}
-
-extension Partition {
-    /// Appends the marker for an open transaction whose coordinator will not send a marker. Returns false if the
-    /// append is rejected.
-    func endTransaction(of producer: ProducerStateEntry, isCommit: Bool) -> Bool {
-        let marker = TransactionMarkerWrite(
-            producerID: producer.producerID, producerEpoch: producer.epoch,
-            marker: EndTransactionMarker(
-                isCommit: isCommit, coordinatorEpoch: max(producer.coordinatorEpoch, 0)))
-        let request = PartitionProduceRequest(index: 0, key: key, records: .empty, end: marker)
-        guard case .appended = append(request, acknowledgement: .leader, version: 0) else {
-            return false
-        }
-        return true
     }
 }

@@ -1,4 +1,6 @@
+package import LogManager
 package import Model
+package import Replicas
 
 /// A listener for the logs that `StartupLogLoader` finds for one shard. All methods are called on that shard's loop.
 package protocol LoadedLogListener: AnyObject, SendableMetatype {
@@ -11,3 +13,5 @@ package protocol LoadedLogListener: AnyObject, SendableMetatype {
     /// Deletes the files of removed logs once the checkpoint files written after `round` no longer list them.
     func removeDeleted(_ paths: [String], in directory: LogDirectoryHandle, since round: Int)
 }
+
+extension ReplicaLifecycleManager: LoadedLogListener {}

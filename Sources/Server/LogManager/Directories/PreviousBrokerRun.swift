@@ -16,10 +16,10 @@ package struct PreviousBrokerRun: Hashable, Sendable {
     package var isRelocated = false
 
     /// Creates the value for a broker that has no known previous registration.
-    init() {}
+    package init() {}
 
     /// - Parameter registrations: The stored registration of each directory, or nil for a directory without one.
-    init(_ registrations: [StoredRegistration?]) {
+    package init(_ registrations: [StoredRegistration?]) {
         let epochs = Set(registrations.map { $0?.epoch ?? .none })
         if let only = epochs.first, epochs.count == 1 { epoch = only }
         // Use the incarnation ID only if all directories agree. Otherwise it may be outdated.
@@ -29,7 +29,7 @@ package struct PreviousBrokerRun: Hashable, Sendable {
     }
 
     /// Discards the previous registration because durable data was lost and earlier acknowledgements no longer hold.
-    mutating func markDataLost() {
+    package mutating func markDataLost() {
         (epoch, pendingIncarnationID, isCleanShutdown) = (.none, nil, false)
     }
 }

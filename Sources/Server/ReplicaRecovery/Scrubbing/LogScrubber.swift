@@ -60,6 +60,8 @@ final class LogScrubber {
     private var isRecheckScheduled = false
     /// The corrupt segments that have been logged and are not repaired yet.
     var corruptSegments: Set<SegmentKey> = []
+    /// The leadership transfers of the leaders that have a corrupt range and are looking for a successor.
+    var leadershipTransfers: [PartitionKey: LeadershipTransfer] = [:]
     var damageWatches: [PartitionKey: DamageWatch] = [:]
     /// The corrupt offsets that the health reports list. A partition has an entry while its report timer runs.
     var reportedCorruption: [PartitionKey: [Range<Offset>]] = [:]

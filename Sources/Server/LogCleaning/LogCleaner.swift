@@ -1,9 +1,9 @@
 internal import Configuration
 internal import LogManager
 internal import LogStorage
-internal import Model
+package import Model
 internal import Ports
-internal import Replicas
+package import Replicas
 internal import ServerCore
 internal import Telemetry
 
@@ -13,7 +13,7 @@ internal import Telemetry
 ///
 /// Each loop compacts one log per directory at a time and selects the next as soon as that one is done. If no log needs
 /// compaction, it checks again after `log.cleaner.backoff.ms`.
-final class LogCleaner {
+package final class LogCleaner {
     /// One compaction in progress.
     private final class Compaction {
         let partition: Partition
@@ -53,14 +53,14 @@ final class LogCleaner {
     /// The logs that contain a corrupt batch, with their directories. They are skipped until they are repaired.
     private var uncleanable: [PartitionKey: DirectoryID] = [:]
 
-    init(replicaManager: ReplicaManager) {
+    package init(replicaManager: ReplicaManager) {
         self.replicaManager = replicaManager
         metrics = CleanerMetrics(
             registry: replicaManager.context.node.metrics,
             directories: replicaManager.storage.directories)
     }
 
-    func start() {
+    package func start() {
         guard context.node.configuration.settings.flag("log.cleaner.enable") else { return }
         let backoff = max(
             context.brokerSettings.duration("log.cleaner.backoff.ms"), Self.backoffMin)
@@ -146,7 +146,7 @@ final class LogCleaner {
     }
 
     /// Allows a log to be compacted again after its corrupt segments were repaired.
-    func markRepaired(_ key: PartitionKey) { uncleanable[key] = nil }
+    package func markRepaired(_ key: PartitionKey) { uncleanable[key] = nil }
 
     // MARK: Compacting
 

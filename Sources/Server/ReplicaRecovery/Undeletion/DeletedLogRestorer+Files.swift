@@ -4,6 +4,7 @@ internal import Metadata
 internal import Model
 internal import Ports
 internal import ProducerState
+internal import Replicas
 internal import ServerCore
 internal import Telemetry
 

@@ -1,8 +1,9 @@
 package import LogManager
 internal import LogStorage
-internal import Metadata
+package import Metadata
 package import Model
 internal import Ports
+package import Replicas
 internal import ServerCore
 internal import Telemetry
 
@@ -11,7 +12,7 @@ internal import Telemetry
 ///
 /// Its decisions depend only on the current metadata image and on the files. After a restart it therefore retains every
 /// log of a deleted topic that it finds, and starts an interrupted restore from the beginning.
-package final class DeletedLogRestorer {
+package final class DeletedLogRestorer: DeletedLogListener {
     /// The restore of one replica's log.
     final class Restore {
         /// A restore moves through these steps in order, and may skip to `finished` from any of them.
@@ -68,7 +69,7 @@ package final class DeletedLogRestorer {
 
     /// Retains the log of a replica that was removed from this shard, if its topic can be undeleted. Returns false if
     /// the caller must dispose of the log.
-    func retain(_ partition: Partition) -> Bool {
+    package func retain(_ partition: Partition) -> Bool {
         guard replicaManager.partitions[partition.key] == nil,
             context.image.partition(partition.key)?.replicas.contains(context.nodeID) != false,
             let topic = context.image.deletedTopic(owningLogsOf: partition.key.topicID)
@@ -103,7 +104,7 @@ package final class DeletedLogRestorer {
     }
 
     /// Records that an unreadable log is being removed, so that an undeletion does not mistake it for an empty log.
-    func unreadableLogRemoved(
+    package func unreadableLogRemoved(
         _ key: PartitionKey, name: TopicPartition, in directory: LogDirectoryHandle
     ) {
         guard let topic = context.image.deletedTopic(key.topicID) else { return }
@@ -162,7 +163,7 @@ package final class DeletedLogRestorer {
 
     /// Returns true if a new replica must not be created yet, because a retained log may become its log. That is the
     /// case on a broker that was down while the topic was undeleted.
-    func defersOpening(_ key: PartitionKey, of topic: Identifier, _ state: PartitionImage) -> Bool {
+    package func defersOpening(_ key: PartitionKey, of topic: Identifier, _ state: PartitionImage) -> Bool {
         guard restores[key] == nil else { return true }
         guard !startsEmpty.contains(key) else { return false }
         let deleted = context.image.deletedTopic(owningLogsOf: key.topicID)

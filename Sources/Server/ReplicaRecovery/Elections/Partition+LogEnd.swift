@@ -1,0 +1,47 @@
+package import Controller
+internal import LogStorage
+internal import Metadata
+internal import Model
+package import Replicas
+internal import Replication
+internal import ServerCore
+
+/// The report of a replica's log end, which the controller compares with the other replicas' reports to elect a leader
+/// (decision 0138).
+extension Partition {
+    /// Returns the report for `request`, or nil if the replica cannot report yet. The controller then repeats its
+    /// request in the next heartbeat response.
+    package func logEnd(for request: LogEndRequest) -> ReplicaLogEnd? {
+        // The log stops changing only when the replica has applied the leader epoch without a leader.
+        guard !isOffline, assigned.leaderEpoch == request.leaderEpoch else { return nil }
+        // A replica outside the ELR may have committed records that it has never synced to disk. The controller can
+        // elect that replica because of the reported log end offset, so the replica syncs its log before it reports.
+        let eligible = context.image.partition(request.key)?.eligibleLeaderReplicas ?? []
+        if !eligible.contains(context.nodeID), startSyncOfUnsyncedRecords() { return nil }
+        let summary = logSummary(epochCount: ReplicaLogEnd.epochsMax)
+        return ReplicaLogEnd(
+            request: request, endOffset: summary.endOffset,
+            highWatermark: min(highWatermark, summary.endOffset), epochEnds: summary.epochEnds)
+    }
+
+    /// Returns the log end offset, and the end offsets of the latest `epochCount` leader epochs in ascending order.
+    ///
+    /// An epoch in which this replica led without appending a record is omitted, because such an epoch does not make
+    /// the log any more complete.
+    ///
+    /// No checksum covers the base offset and the leader epoch of a batch, so a damaged log can look longer than an
+    /// intact log. The summary therefore ends where the log is unreliable, and before a future leader epoch.
+    func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
+        var epochEnds: [OffsetAndEpoch] = []
+        let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }
+        let limits = [log.loss?.refetchOffset, impossibleEpoch?.startOffset]
+        let trustedEnd = limits.compactMap { $0 }.reduce(log.logEndOffset, min)
+        var end = trustedEnd
+        for entry in log.epochEntries.reversed() where entry.startOffset < end {
+            guard epochEnds.count < epochCount else { break }
+            epochEnds.append(OffsetAndEpoch(offset: end, epoch: entry.epoch))
+            end = entry.startOffset
+        }
+        return (trustedEnd, epochEnds.reversed())
+    }
+}
