@@ -185,6 +185,8 @@ struct CompactedReplicaTests {
         // No other replica exists to repair the corrupt range from.
         #expect(replica.partition.corruptRanges.map(\.isUnrepaired) == [true])
         replica.disk.write(intact, to: CompactedReplica.path)
+        // The scrubber performs these two steps after a successful repair.
+        replica.partition.removeCorruptRange(at: replica.partition.corruptRanges[0].from)
         replica.shard.recoveryManager.corruptionRepaired(in: replica.partition.key)
         replica.loop.run(.seconds(10))
         #expect(replica.partition.log.cleanedUpTo > .zero)

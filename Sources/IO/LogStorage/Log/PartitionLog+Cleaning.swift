@@ -18,8 +18,11 @@ extension PartitionLog {
         _ rules: CleanerConfig, lastStableOffset: Offset, now: Timestamp
     ) throws(LogError) -> LogToClean? {
         try checkOpen()
-        // Missing abort markers would make aborted records replace committed records.
-        guard segments.allSatisfy({ !$0.isMissing && $0.damage.isEmpty }) else { return nil }
+        // Without its abort marker, an aborted record would replace a committed record.
+        guard health.intactEnd == nil else { return nil }
+        // Compaction also reads the batches below the log start offset, whose damage the health value omits.
+        let oldest = segments[...segmentIndex(for: logStartOffset)]
+        guard oldest.allSatisfy({ !$0.isMissing && $0.damage.isEmpty }) else { return nil }
         let first = cleanedUpTo > logEndOffset ? logStartOffset : max(cleanedUpTo, logStartOffset)
         var (clean, dirty) = (Int64(0), Int64(0))
         var end = segments[0].baseOffset

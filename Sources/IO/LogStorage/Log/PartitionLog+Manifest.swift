@@ -29,7 +29,14 @@ extension PartitionLog {
             }
         }
         return ReplicaHealth(
-            loss: loss, damagedRanges: ranges.filter { $0.offsets.upperBound > logStartOffset })
+            loss: loss, damagedRanges: ranges.filter { $0.offsets.upperBound > logStartOffset },
+            corruptRanges: corruptRanges.filter { $0.to > logStartOffset })
+    }
+
+    /// The source of `health.corruptRanges`, which the log's owner maintains. Reading it does not examine the segments.
+    public var corruptRanges: [CorruptRange] {
+        get { local.corruptRanges }
+        set { local.corruptRanges = newValue }
     }
 
     /// The value of `health.loss`. Reading it does not examine the segments.

@@ -86,8 +86,9 @@ extension PartitionLog {
     {
         try checkOpen()
         let end = sealed.offsets.upperBound
-        if let damaged = health.damagedRanges.first, damaged.firstUndecidedOffset < end {
-            throw .missingRecords(damaged.offsets)
+        let health = health
+        if let intactEnd = health.intactEnd, intactEnd < end {
+            throw .missingRecords(health.damagedRanges.first?.offsets ?? intactEnd..<end)
         }
         guard !lacksProducerState else { throw .missingRecords(earliestOffset..<logStartOffset) }
         let index = segmentIndex(for: sealed.offsets.lowerBound)

@@ -56,11 +56,8 @@ public final class PartitionLog {
 
     /// A summary of what was found and repaired while the log was opened.
     public internal(set) var recoveryReport = LogRecoveryReport()
-    /// The highest recovery point that the checkpoint file may contain, as reported by the log's owner.
-    public internal(set) var maxCheckpointedRecoveryPoint = Offset.zero
-    /// The lowest recovery point that the checkpoint file may contain. Log recovery never verifies the segments below
-    /// it.
-    public internal(set) var minCheckpointedRecoveryPoint = Offset.zero
+    /// The recovery points that the checkpoint file may contain, as reported by the log's owner.
+    private var checkpointedRecoveryPoints = Offset.zero...Offset.zero
     /// The offset below which the log has been compacted. It is the value for the cleaner checkpoint.
     public internal(set) var cleanedUpTo = Offset.zero
     /// The running compaction or repair.
@@ -153,30 +150,35 @@ public final class PartitionLog {
     /// Returns the leader epoch of the record at `offset`, or nil if it is not known.
     public func epoch(at offset: Offset) -> LeaderEpoch? { epochs.epoch(at: offset) }
 
+    /// The highest recovery point that the checkpoint file may contain.
+    public var maxCheckpointedRecoveryPoint: Offset { checkpointedRecoveryPoints.upperBound }
+
+    /// The lowest recovery point that the checkpoint file may contain. Log recovery never verifies the segments below
+    /// this offset.
+    public var minCheckpointedRecoveryPoint: Offset { checkpointedRecoveryPoints.lowerBound }
+
     /// True if a truncation lowered the recovery point below the checkpointed value. The owner must then write the
     /// checkpoint file before the next append.
     public var isRecoveryPointLowered: Bool { recoveryPoint < maxCheckpointedRecoveryPoint }
 
     /// Records that the owner has written `offset` to the recovery point checkpoint.
     public func recoveryPointWritten(_ offset: Offset) {
-        maxCheckpointedRecoveryPoint = offset
-        minCheckpointedRecoveryPoint = offset
+        checkpointedRecoveryPoints = offset...offset
         if !isRecoveryPointLowered { local.manifest.edit { $0.isRecoveryPointStale = false } }
     }
 
     /// Returns the recovery point for a checkpoint write. Until the write completes, the log assumes that the file may
     /// contain either this value or the previous one.
     public func beginRecoveryPointCheckpoint() -> Offset {
-        maxCheckpointedRecoveryPoint = max(maxCheckpointedRecoveryPoint, recoveryPoint)
-        minCheckpointedRecoveryPoint = min(minCheckpointedRecoveryPoint, recoveryPoint)
+        let lowest = min(minCheckpointedRecoveryPoint, recoveryPoint)
+        checkpointedRecoveryPoints = lowest...max(maxCheckpointedRecoveryPoint, recoveryPoint)
         return recoveryPoint
     }
 
     /// Records that the checkpointed recovery point is unknown, because the file may have an entry from an earlier log
     /// with the same name.
     public func markRecoveryPointUnknown() {
-        maxCheckpointedRecoveryPoint = Offset(.max)
-        minCheckpointedRecoveryPoint = .zero
+        checkpointedRecoveryPoints = Offset.zero...Offset(.max)
     }
 
     /// True if the log is closed and rejects reads and appends.

@@ -18,6 +18,8 @@ final class LocalLog {
     var loss: ReplicaHealth.Loss? {
         didSet { manifest.edit { $0.loss = loss } }
     }
+    /// The ranges that the scrubber checks or repairs.
+    var corruptRanges: [CorruptRange] = []
     /// The marker files of an earlier version, until a durable manifest has replaced them.
     var legacyMarkers: [String] = []
 

@@ -31,11 +31,10 @@ extension LogScrubber {
     /// while its repair is retried. Missing records are omitted, because they have their own report.
     private func reportableCorruption(of partition: Partition) -> [Range<Offset>] {
         let reported = reportedCorruption[partition.key] ?? []
-        let missing = partition.log.health.missingRanges
-        return partition.corruptRanges.filter { range in
+        let health = partition.log.health
+        return health.corruptRanges.filter { range in
             (range.isUnrepaired || reported.contains { $0.lowerBound == range.from })
-                && range.to > partition.log.logStartOffset
-                && !missing.contains { $0.offsets.contains(range.from) }
+                && !health.missingRanges.contains { $0.offsets.contains(range.from) }
         }.map { $0.from..<$0.to }
     }
 }

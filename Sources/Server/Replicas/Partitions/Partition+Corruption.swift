@@ -4,27 +4,14 @@ internal import Ports
 internal import Replication
 internal import ServerCore
 
-/// A range of offsets whose records are corrupt on this replica's disk. These records are never served.
-package struct CorruptRange: Equatable {
-    package let from: Offset
-    /// The first offset after the corrupt range.
-    package let to: Offset
-    /// True if no repair is in progress: no other replica has the records, or the repair is blocked until the next
-    /// scrub round.
-    package var isUnrepaired: Bool
-    /// True if the log scrubber still has to check the range, because a read found it corrupt or a repair may have
-    /// become possible.
-    var isSuspected: Bool
-
-    package init(from: Offset, to: Offset, isUnrepaired: Bool = false, isSuspected: Bool = false) {
-        self.from = from
-        self.to = to
-        self.isUnrepaired = isUnrepaired
-        self.isSuspected = isSuspected
-    }
-}
-
+/// The changes of the log's corrupt ranges, and the reactions to lost segment files.
 extension Partition {
+    /// The ranges of this replica's log that the scrubber checks or repairs. These records are never served.
+    package var corruptRanges: [CorruptRange] {
+        get { log.corruptRanges }
+        set { log.corruptRanges = newValue }
+    }
+
     /// Adds a corrupt offset range to the partition. An existing range with the same start offset is replaced only if
     /// its repair has failed and `corruptRange` is marked as suspected, which requests a new check.
     package func addCorruptRange(_ corruptRange: CorruptRange) {
@@ -49,14 +36,8 @@ extension Partition {
 
     /// True while a replica outside the ISR is being repaired. It must not rejoin the ISR until the repair ends.
     var isBeingRepaired: Bool {
-        guard !assigned.inSyncReplicas.contains(context.nodeID) else { return false }
-        return corruptRanges.contains { !$0.isUnrepaired && !$0.isSuspected }
-            || log.health.damagedRanges.contains { damaged in
-                damaged.cause == .corrupt
-                    && corruptRanges.contains {
-                        $0.isSuspected && damaged.offsets.contains($0.from)
-                    }
-            }
+        !corruptRanges.isEmpty && !assigned.inSyncReplicas.contains(context.nodeID)
+            && log.health.isBeingRepaired
     }
 
     package func removeCorruptRange(at offset: Offset) {
@@ -88,20 +69,19 @@ extension Partition {
 
     /// Returns the first corrupt range that a read from `offset` would hit. The read fails with a retriable error
     /// during a repair, and with CORRUPT_MESSAGE if the range cannot be repaired.
-    package func firstCorruptRange(from offset: Offset) -> CorruptRange? {
+    package func firstCorruptRange(from offset: Offset, isReadCommitted: Bool = false)
+        -> CorruptRange?
+    {
         guard !corruptRanges.isEmpty, offset >= log.logStartOffset else { return nil }
-        return corruptRanges.filter { $0.to > offset }.min { $0.from < $1.from }
+        return log.health.firstUnreadableRange(from: offset, isReadCommitted: isReadCommitted)
     }
 
-    /// Like `firstCorruptRange(from:)`. For a `read_committed` consumer, a damaged range also hides the earlier records
-    /// of transactions whose markers may be in that range.
+    /// Returns the first corrupt range that a fetch by `reader` from `offset` would hit.
     func firstCorruptRange(from offset: Offset, for reader: FetchClient) -> CorruptRange? {
-        guard let first = firstCorruptRange(from: offset) else { return nil }
-        guard case .consumer(readCommitted: true, _) = reader,
-            let damaged = log.health.damagedRanges.first(where: { $0.offsets.contains(first.from) })
-        else { return first }
-        return CorruptRange(
-            from: damaged.firstUndecidedOffset, to: first.to, isUnrepaired: first.isUnrepaired)
+        guard case .consumer(let isReadCommitted, _) = reader else {
+            return firstCorruptRange(from: offset)
+        }
+        return firstCorruptRange(from: offset, isReadCommitted: isReadCommitted)
     }
 
     /// Removes the files that a compaction or a repair has replaced, and requests the flush that adds the new segment

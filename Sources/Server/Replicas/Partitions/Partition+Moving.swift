@@ -200,7 +200,6 @@ extension Partition {
         future = nil
         replicaManager.storage.removeReplica(oldDirectory)
         install(opened, in: new)
-        corruptRanges.removeAll()
         replicaManager.corruptionListener?.logReplaced(key)
         if new.hasStaleCheckpoints(name) { log.markRecoveryPointUnknown() }
         context.controlPlane?.run { $0.requestCheckpoints() }

@@ -58,8 +58,6 @@ package final class Partition {
     var syncState = GroupCommit.SyncState.idle
     /// True while the `flush.ms` timer is scheduled.
     private var isFlushArmed = false
-    /// The corrupt ranges found in this log that have not been repaired.
-    package var corruptRanges: [CorruptRange] = []
     /// True after the log directory has failed. Reads and writes then return KAFKA_STORAGE_ERROR.
     package private(set) var isOffline = false
 

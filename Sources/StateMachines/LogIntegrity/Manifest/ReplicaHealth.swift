@@ -26,16 +26,21 @@ public struct ReplicaHealth: Hashable, Sendable {
 
     /// Nil if the log ends with or after the last record that this replica has acknowledged.
     public var loss: Loss?
-    /// The missing or corrupt records at or above the log start offset, in ascending order.
+    /// The missing segments and the corrupt batches that recovery has kept, in ascending order. Ranges below the log
+    /// start offset are omitted.
     public var damagedRanges: [DamagedRange]
+    /// The ranges that the scrubber checks or repairs. They include the corruption that reads and scrub rounds have
+    /// found, and the `damagedRanges` once their repair has begun. Ranges below the log start offset are omitted.
+    public var corruptRanges: [CorruptRange]
 
-    public init(loss: Loss? = nil, damagedRanges: [DamagedRange] = []) {
+    public init(loss: Loss? = nil, damagedRanges: [DamagedRange] = [], corruptRanges: [CorruptRange] = []) {
         self.loss = loss
         self.damagedRanges = damagedRanges
+        self.corruptRanges = corruptRanges
     }
 
     /// True if no loss and no damage is known.
-    public var isWhole: Bool { loss == nil && damagedRanges.isEmpty }
+    public var isWhole: Bool { loss == nil && intactEnd == nil }
 
     /// True if the log may lack acknowledged records at its end. The broker must then not claim that it still has the
     /// data of its previous registration.
@@ -43,6 +48,35 @@ public struct ReplicaHealth: Hashable, Sendable {
 
     /// The damaged ranges whose segment files were lost.
     public var missingRanges: [DamagedRange] { damagedRanges.filter { $0.cause == .missing } }
+
+    /// The offset below which the records and the outcomes of their transactions are intact, or nil if no damage is
+    /// known. Compaction and uploads to tiered storage must not pass this offset.
+    public var intactEnd: Offset? {
+        (damagedRanges.map(\.firstUndecidedOffset) + corruptRanges.map(\.from)).min()
+    }
+
+    /// True while the scrubber repairs a range, or still has to try the repair of a corrupt batch that recovery has
+    /// kept. The replica must not rejoin the ISR in the meantime.
+    public var isBeingRepaired: Bool {
+        corruptRanges.contains { range in
+            guard range.isSuspected else { return !range.isUnrepaired }
+            return damagedRanges.contains { $0.cause == .corrupt && $0.offsets.contains(range.from) }
+        }
+    }
+
+    /// Returns the first range that a read from `offset` must not enter.
+    ///
+    /// - Parameter isReadCommitted: True for a `read_committed` consumer. A damaged range then also hides the earlier
+    ///   records of the transactions whose markers may be in that range.
+    public func firstUnreadableRange(from offset: Offset, isReadCommitted: Bool) -> CorruptRange? {
+        guard let first = corruptRanges.filter({ $0.to > offset }).min(by: { $0.from < $1.from })
+        else { return nil }
+        guard isReadCommitted,
+            let damaged = damagedRanges.first(where: { $0.offsets.contains(first.from) })
+        else { return first }
+        return CorruptRange(
+            from: damaged.firstUndecidedOffset, to: first.to, isUnrepaired: first.isUnrepaired)
+    }
 }
 
 /// An offset range within a log whose records cannot be served.
