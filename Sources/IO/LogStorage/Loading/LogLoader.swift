@@ -171,7 +171,9 @@ struct LogLoader {
     private func execute(
         _ plan: RecoveryPlan, _ examined: inout [Examined], _ evidence: RecoveryEvidence
     ) throws(LogError) {
-        if log.configuration.isOnlyCopy, let loss = plan.loss { try rejectLossOfOnlyCopy(plan, loss, examined) }
+        if log.configuration.isOnlyCopy, let loss = plan.loss {
+            try rejectLossOfOnlyCopy(plan, loss, examined)
+        }
         let empty = Segment(
             at: plan.cut?.segment ?? evidence.startOffset, in: log.directory, on: fileSystem,
             isOnDisk: false, now: now)
@@ -197,7 +199,9 @@ struct LogLoader {
     }
 
     /// Throws the error for a log that has lost records and has no other copy. The segments stay unchanged.
-    private func rejectLossOfOnlyCopy(_ plan: RecoveryPlan, _ loss: ReplicaHealth.Loss, _ examined: [Examined])
+    private func rejectLossOfOnlyCopy(
+        _ plan: RecoveryPlan, _ loss: ReplicaHealth.Loss, _ examined: [Examined]
+    )
         throws(LogError)
     {
         let end = plan.cut ?? examined.last?.scan.end ?? LogPoint(startOf: .zero)

@@ -163,7 +163,9 @@ package final class DeletedLogRestorer: DeletedLogListener {
 
     /// Returns true if a new replica must not be created yet, because a retained log may become its log. That is the
     /// case on a broker that was down while the topic was undeleted.
-    package func defersOpening(_ key: PartitionKey, of topic: Identifier, _ state: PartitionImage) -> Bool {
+    package func defersOpening(_ key: PartitionKey, of topic: Identifier, _ state: PartitionImage)
+        -> Bool
+    {
         guard restores[key] == nil else { return true }
         guard !startsEmpty.contains(key) else { return false }
         let deleted = context.image.deletedTopic(owningLogsOf: key.topicID)

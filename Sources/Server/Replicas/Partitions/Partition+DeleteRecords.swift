@@ -76,9 +76,37 @@ extension Partition {
         guard try advanceLogStartDurably(to: offset) else { return }
         context.node.log.info("recordsDeleted", ["partition": name, "logStart": offset.rawValue])
         replicaManager.maintenance.removeSegmentsBelowStart(of: self)
+        // Without another replica, only the checkpoint file preserves the offset if the manifest is lost.
+        if assigned.replicas.count == 1 { context.controlPlane?.run { $0.requestCheckpoints() } }
         fetchWatches.recordChange()
         // Wake parked follower fetches so that their responses carry the new log start offset.
         fetchWatches.fireFollowers()
+    }
+
+    /// Repeats a deletion that this leader has missed before an unclean election (decision 0391).
+    ///
+    /// A follower's own retention can also be ahead of the leader's retention. The leader therefore deletes only the
+    /// records that it had before the unclean election.
+    func adoptLogStart(ofFollower offset: Offset) {
+        guard leader != nil, settings.mayDeleteRecords, !context.isDeletionHeld else { return }
+        let history = context.node.replicaHistory
+        let epochs = log.epochEntries
+        let earlierCount = epochs.prefix { history.hadUncleanElection(key, after: $0.epoch) }.count
+        guard earlierCount > 0, earlierCount < epochs.count else { return }
+        let electionOffset = epochs[earlierCount].startOffset
+        pendingLogStart = max(pendingLogStart ?? .zero, min(offset, electionOffset))
+        applyPendingLogStart()
+    }
+
+    /// Advances the log start offset to `pendingLogStart`, as far as the high watermark allows.
+    func applyPendingLogStart() {
+        guard let target = pendingLogStart else { return }
+        if target <= highWatermark { pendingLogStart = nil }
+        do throws(LogError) {
+            try deleteRecordsAsLeader(below: min(target, highWatermark))
+        } catch {
+            storageFailed(error)
+        }
     }
 
     /// Advances the log start offset and requests the sync that makes it durable. Returns true if the offset moved.

@@ -118,6 +118,9 @@ extension Partition {
         let rejection = validateEpochAndRole(
             currentLeaderEpoch: target.currentLeaderEpoch, to: reader)
         if let rejection { return rejection }
+        if isFirstRead, reader.isFollower, target.logStartOffset > log.earliestOffset {
+            adoptLogStart(ofFollower: target.logStartOffset)
+        }
         // Only the leader checks consumers for divergence. A lagging follower cannot distinguish it from its own lag.
         if target.lastFetchedEpoch != .none, leader != nil || reader.isFollower,
             let result = divergingEpochResult(from: target)

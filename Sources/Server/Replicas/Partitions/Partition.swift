@@ -45,6 +45,8 @@ package final class Partition {
 
     var produceWaiters: [DelayedProduce] = []
     var deletionWaiters: [DelayedDeleteRecords] = []
+    /// A log start offset that this leader has learned from a follower, and applies as its high watermark advances.
+    var pendingLogStart: Offset?
     var fetchWatches = PartitionWatchers()
     /// The end of the last batch that was appended with `acks=0` or `acks=1` while this replica has been the leader.
     var uncommittedAckEnd = Offset.zero
@@ -233,7 +235,7 @@ package final class Partition {
         let (wasLeader, wasFollower) = (leader != nil, follower != nil)
         roleState = .idle(highWatermark: highWatermark)
         if wasLeader {
-            uncommittedAckEnd = .zero
+            (uncommittedAckEnd, pendingLogStart) = (.zero, nil)
             replicaManager.corruptionListener?.endLeadershipTransfer(of: key)
             replicaManager.partitionListener?.leadershipEnded(self)
             failWaiters(.notLeaderOrFollower)
@@ -344,6 +346,7 @@ package final class Partition {
     func highWatermarkMoved() {
         let committed = highWatermark
         log.highWatermarkAdvanced(to: committed)
+        if pendingLogStart != nil { applyPendingLogStart() }
         if leader != nil { finishWaiters(upTo: committed) }
         coordinator?.highWatermarkMoved()
         fetchWatches.fireForHighWatermark()

@@ -147,7 +147,9 @@ package final class ReplicaManager {
 
     /// Fails a log directory. Its replicas go offline on all loops, and the next heartbeat reports it to the
     /// controller.
-    package func failDirectory(_ directory: LogDirectoryHandle, _ error: LogError, _ name: TopicPartition) {
+    package func failDirectory(
+        _ directory: LogDirectoryHandle, _ error: LogError, _ name: TopicPartition
+    ) {
         guard directory.fail() else { return }
         let id = directory.id
         context.node.log.error(

@@ -33,7 +33,9 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// found, and the `damagedRanges` once their repair has begun. Ranges below the log start offset are omitted.
     public var corruptRanges: [CorruptRange]
 
-    public init(loss: Loss? = nil, damagedRanges: [DamagedRange] = [], corruptRanges: [CorruptRange] = []) {
+    public init(
+        loss: Loss? = nil, damagedRanges: [DamagedRange] = [], corruptRanges: [CorruptRange] = []
+    ) {
         self.loss = loss
         self.damagedRanges = damagedRanges
         self.corruptRanges = corruptRanges
@@ -60,7 +62,9 @@ public struct ReplicaHealth: Hashable, Sendable {
     public var isBeingRepaired: Bool {
         corruptRanges.contains { range in
             guard range.isSuspected else { return !range.isUnrepaired }
-            return damagedRanges.contains { $0.cause == .corrupt && $0.offsets.contains(range.from) }
+            return damagedRanges.contains {
+                $0.cause == .corrupt && $0.offsets.contains(range.from)
+            }
         }
     }
 
