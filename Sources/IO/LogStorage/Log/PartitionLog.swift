@@ -168,7 +168,7 @@ public final class PartitionLog {
     }
 
     /// Returns the recovery point for a checkpoint write. Until the write completes, the log assumes that the file may
-    /// contain either this value or the previous one.
+    /// contain either this value or the previous value.
     public func beginRecoveryPointCheckpoint() -> Offset {
         let lowest = min(minCheckpointedRecoveryPoint, recoveryPoint)
         checkpointedRecoveryPoints = lowest...max(maxCheckpointedRecoveryPoint, recoveryPoint)

@@ -10,7 +10,7 @@ final class LocalLog {
     let fileSystem: any FileSystem
     let manifest: ManifestFile
 
-    /// The segments in ascending order of base offset. Never empty; the last one is the active segment.
+    /// The segments in ascending order of base offset. The list is never empty, and ends with the active segment.
     var segments: [Segment]
     /// The last span up to which the segment files are synced. The span in the segment may have grown since.
     var syncedSpan: LogSpan

@@ -100,7 +100,7 @@ extension LogScrubber {
             guard let job else {
                 return finishRepair(run, corruption, .closed, isFirstReport: isFirstReport)
             }
-            // Repairs are not throttled, because the partition has one intact replica fewer until they finish.
+            // Repairs are not throttled, because the partition lacks an intact replica until the repair has finished.
             let repair = SegmentRepair(partition, job, replicaManager: replicaManager) {
                 [weak self] outcome in
                 self?.repairEnded(run, corruption, outcome, isFirstReport: isFirstReport)
@@ -114,8 +114,8 @@ extension LogScrubber {
         }
     }
 
-    /// Ends a repair from other replicas. If none of them has a batch that recovery has found corrupt, the batch's
-    /// header may still be correctable.
+    /// Ends a repair from other replicas. If no replica could supply a batch that recovery has found corrupt, this
+    /// method tries to correct the header of that batch.
     private func repairEnded(
         _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
         _ outcome: SegmentRepair.Outcome,

@@ -12,9 +12,9 @@ internal import Telemetry
 /// per directory, compares follower segments with the leader's, and repairs corrupt segments from an intact replica.
 /// Confined to the loop, with disk I/O on each directory's background thread.
 ///
-/// A leader with a corrupt range first transfers leadership to an intact ISR member. A follower repairs from its
-/// leader, and a leader that could not transfer repairs from the other replicas. If no replica has the records, the
-/// error is logged once and the log stays in use.
+/// A leader with a corrupt range first transfers its leadership to an intact ISR member. A follower repairs the range
+/// from its leader. A leader that could not transfer its leadership repairs the range from the other replicas. If no
+/// replica has the records, the scrubber logs the error once, and the log stays in use.
 final class LogScrubber {
     /// The state of the scrubber's integrity check of one log segment.
     final class SegmentScrub {
@@ -33,7 +33,7 @@ final class LogScrubber {
 
     /// The progress of one pass over a directory's logs.
     private struct ScrubRound {
-        /// The partitions whose logs remain to be scrubbed. The current one is the last element.
+        /// The partitions whose logs remain to be scrubbed. The last element is the current partition.
         var partitions: [PartitionKey]
         /// The offset of the next segment to read in the current log.
         var offset = Offset.zero
@@ -234,7 +234,7 @@ final class LogScrubber {
             scrubNext(in: run.partition.directory)
         case .success(.corrupt(let corruption)): handleCorruption(corruption, run)
         case .failure(let error):
-            // A read error fails the directory, so that it is not written to either.
+            // A read error takes the directory offline, so that the broker stops writing to that disk too.
             run.partition.storageFailed(error)
             scrubNext(in: run.partition.directory)
         }

@@ -20,8 +20,8 @@ final class SegmentRepair {
         case closed
     }
 
-    /// How long the repair keeps retrying replicas that return retriable errors. It waits `retryBackoff` between
-    /// attempts.
+    /// The time for which the repair retries the replicas that return retriable errors. The repair waits for
+    /// `retryBackoff` between two attempts.
     private static let retryTimeout = Duration.seconds(10)
     private static let retryBackoff = Duration.milliseconds(200)
 

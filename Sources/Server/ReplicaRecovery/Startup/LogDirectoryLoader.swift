@@ -7,8 +7,8 @@ internal import ServerCore
 internal import Synchronization
 internal import Telemetry
 
-/// A loader that opens the logs of one directory on several threads. Each thread takes the next log when it finishes
-/// one, so a large log does not delay the others.
+/// A loader that opens the logs of one directory on several threads. Each thread takes the next log when it has
+/// finished a log, so a large log does not delay the other logs.
 final class LogDirectoryLoader: Sendable {
     /// The logs and segments of one directory that remain to be loaded.
     struct RemainingWork: Equatable, Sendable {

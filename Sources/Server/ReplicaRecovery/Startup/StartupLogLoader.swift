@@ -8,7 +8,7 @@ package import ServerCore
 internal import Synchronization
 internal import Telemetry
 
-/// The startup step that opens the logs of all directories and passes each to its event loop, like Kafka's
+/// The startup step that opens the logs of all directories and passes each log to its event loop, like Kafka's
 /// `LogManager.loadLogs`. Each directory uses `num.recovery.threads.per.data.dir` threads. The loops keep running, so
 /// health probes are served and the quorum can form.
 ///
@@ -31,7 +31,8 @@ package final class StartupLogLoader: Sendable {
         var duplicateLogs: Set<TopicPartition> = []
         /// The logs of each directory that have the `-delete` suffix and are not retained for an undeletion.
         var discarded: [DirectoryID: [String]] = [:]
-        var missing: Int
+        /// The number of directories that have not finished the current step.
+        var pendingDirectoryCount: Int
         var errorMessage: String?
         /// True if synced data is missing from a log.
         var hasLostData = false
@@ -62,7 +63,7 @@ package final class StartupLogLoader: Sendable {
         log = node.logging.log("storage")
         let threads = node.configuration.settings.int("num.recovery.threads.per.data.dir")
         loads = directories.map { LogDirectoryLoader($0, threads: threads, node: node, now: now) }
-        state = Mutex(State(missing: directories.count))
+        state = Mutex(State(pendingDirectoryCount: directories.count))
     }
 
     /// The logs and segments that remain to be loaded in each directory.
@@ -102,9 +103,9 @@ package final class StartupLogLoader: Sendable {
             handleDirectoryFailure(open, error)
         }
         let isLast = state.withLock { state in
-            state.missing -= 1
-            guard state.missing == 0 else { return false }
-            state.missing = directories.count
+            state.pendingDirectoryCount -= 1
+            guard state.pendingDirectoryCount == 0 else { return false }
+            state.pendingDirectoryCount = directories.count
             return true
         }
         if isLast { replayJournals() }
@@ -239,13 +240,13 @@ package final class StartupLogLoader: Sendable {
     }
 
     /// Returns true if the log has never been synced. The first sync makes the topic ID durable. If the recovery point
-    /// shows a sync, a missing topic ID means that its file was corrupted later, and the log may be the valid one.
+    /// shows a sync, a missing topic ID means that its file was corrupted later, and the log may be the valid log.
     private func isUnsynced(_ name: TopicPartition, _ contents: LogDirectory.Contents) -> Bool {
         !contents.areRecoveryPointsLost && contents.recoveryPoints[name, default: .zero] == .zero
     }
 
-    /// Records duplicate logs for the `LoadedLogListener`, which resolves them from the metadata. Startup fails if one
-    /// of them has no topic ID.
+    /// Records duplicate logs for the `LoadedLogListener`, which resolves them from the metadata. Startup fails if a
+    /// duplicate log has no topic ID.
     private func detectDuplicateLogs(_ contents: [DirectoryID: LogDirectory.Contents]) {
         var places: [TopicPartition: [String]] = [:]
         for open in directories {
@@ -374,8 +375,8 @@ package final class StartupLogLoader: Sendable {
                 isDuplicate: state.withLock { $0.duplicateLogs.contains(name) }))
     }
 
-    /// Handles a log without a topic ID. If it was never synced, it becomes a stray log: it may belong to a deleted
-    /// topic, and must not be adopted by a new one with the same name and leader epoch. A synced log has only lost
+    /// Handles a log without a topic ID. A log that was never synced becomes a stray log, because it may belong to a
+    /// deleted topic, and a new topic with the same name must not adopt it. A synced log has only lost
     /// `partition.metadata`, and is left in place for a topic of its name.
     private func handleMissingTopicID(
         _ name: TopicPartition, _ opened: PartitionLog, _ contents: LogDirectory.Contents,
@@ -399,8 +400,8 @@ package final class StartupLogLoader: Sendable {
 
     private func directoryDone(_ open: LockedLogDirectory) {
         let done = state.withLock { state -> State? in
-            state.missing -= 1
-            return state.missing == 0 ? state : nil
+            state.pendingDirectoryCount -= 1
+            return state.pendingDirectoryCount == 0 ? state : nil
         }
         guard let done else { return }
         // The manifests now store every loss that the journals have shown, so the journals can be emptied.

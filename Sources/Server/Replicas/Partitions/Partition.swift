@@ -82,7 +82,7 @@ package final class Partition {
         log.highWatermarkAdvanced(to: known)
     }
 
-    /// Replaces the log with another one that contains the same records.
+    /// Replaces the log with another log that contains the same records.
     func replaceLog(_ log: PartitionLog, in directory: LogDirectoryHandle) {
         self.log = log
         self.directory = directory
