@@ -25,7 +25,8 @@ struct BulkOperation: Hashable {
     /// topic was recreated or the cluster was restored, so such an operation only creates a document (decision 0376).
     var hasPositionAsID: Bool { id != nil && !hasKeyAsID }
 
-    /// Returns the operation for a record whose position is already the ID of a different document.
+    /// Returns this operation with the record's fingerprint appended to the ID. The sink uses that ID if a different
+    /// document already has the ID that consists of the record's position.
     func withUniqueID(for record: SinkRecord) -> BulkOperation {
         var result = self
         result.id = id.map { "\($0)+\(String(record.fingerprint, radix: 16))" }

@@ -7,7 +7,7 @@ internal import TextFormats
 /// task's offsets, and handles the requests of the verifying threads. It is confined to the task's thread.
 package final class CheckRequester {
     package static let offsetKey = "verified_tables"
-    /// The starts and the ends of the names of the settings that determine the topic, the key or the value of a record.
+    /// The name prefixes and suffixes of the settings that determine the topic, the key or the value of a record.
     private static let recordSettings = (
         prefixes: [
             "column.", "key.converter", "message.key.", "predicates", "topic.delimiter",
@@ -17,7 +17,7 @@ package final class CheckRequester {
     )
 
     package let warnings: TaskWarnings
-    /// The ledger as of the last call of `finishBatch`, in its form for an offset.
+    /// The ledger as of the last call of `finishBatch`, serialized for the task's offset.
     package private(set) var stored: String?
 
     private let checks: TableChecks
@@ -92,7 +92,7 @@ package final class CheckRequester {
         return isRead ? nil : CaptureKeys.snapshotTables.name
     }
 
-    /// Releases the verifications that wait until all streamed transactions are visible to queries.
+    /// Notifies the waiting verifications if all streamed transactions are visible to queries.
     package func confirmVisibility(if isStreamVisible: () throws -> Bool) rethrows {
         let (requested, confirmed) = checks.withState { $0.visibility }
         guard requested > confirmed, try isStreamVisible() else { return }

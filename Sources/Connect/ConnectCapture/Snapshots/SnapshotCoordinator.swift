@@ -15,7 +15,8 @@ package protocol SnapshotPosition {
     var snapshots: [SnapshotRequest] { get set }
 }
 
-/// The rows of a snapshot that one view of the database provides: either all remaining rows, or one chunk.
+/// The rows that a snapshot reads from one consistent view of the database. A part consists of either all remaining
+/// rows or one chunk of an incremental snapshot.
 package protocol SnapshotPart: AnyObject {
     /// The request as it was when the part began.
     var request: SnapshotRequest { get }
@@ -36,10 +37,11 @@ package enum SnapshotAttempt {
     case noRowsRemain
 }
 
-/// The relation between the stream and the view of a snapshot part.
+/// The progress of the stream relative to a snapshot part, which determines whether the part's rows can be written.
 package enum SnapshotReadiness {
     /// The view may contain transactions that the stream has not delivered yet.
     case waiting
+    /// The stream has delivered all transactions that the view contains, so the part's rows can be written now.
     case due
     /// A statement in the stream has changed the table, so the part must be read again.
     case obsolete

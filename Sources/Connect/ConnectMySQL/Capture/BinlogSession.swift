@@ -152,8 +152,8 @@ final class BinlogSession {
         let captured = try existing.filter(settings.captures)
         decoder.cascades = try check.cascadingKeys(captured: captured)
         let mode = settings[MySQLKeys.snapshotMode]
-        // The binlog shows the DDL of a table itself. The fingerprint adds the keys that may have cascaded changes
-        // before this check has found the keys.
+        // The fingerprint omits the table's definition, because the binlog has every DDL statement. The fingerprint
+        // lists the cascading foreign keys, because a new key may have changed rows before this method found the key.
         try checks.update(
             to: captured.map { ($0, decoder.cascades.fingerprint(of: $0)) }, existing: existing,
             readsExistingRows: mode.readsRows || mode.recoversHistory)

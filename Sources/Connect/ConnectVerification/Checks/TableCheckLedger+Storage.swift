@@ -1,6 +1,7 @@
 package import TextFormats
 
-/// The form of the ledger in a source offset. The form may omit any table, because an omitted table is checked again.
+/// The serialization of the ledger in a source offset. The serialized ledger may omit any table, because a restarted
+/// task checks each omitted table again.
 extension TableCheckLedger {
     private static let storedBytesMax = 16_384
     /// The approximate size in bytes of the punctuation of one table.
@@ -39,7 +40,7 @@ extension TableCheckLedger {
 
     /// Returns the JSON text for an offset. Each table has the form `fingerprint:time:differing rows:flags`.
     package func stored(settingsDigest: String) -> String {
-        // Suspected tables come first, because only their omission would lose information.
+        // Store the tables with a suspicious event first, because a restarted task cannot detect that event again.
         let ordered = entries.map { ($1.suspicion == nil ? 1 : 0, $0) }.sorted { $0 < $1 }
         var (members, bytes) = ([JSONValue.Member](), 0)
         for (_, name) in ordered {

@@ -1,7 +1,8 @@
 /// The state machine that records which captured tables are verified, and decides which tables need a check (decision
 /// 0375). All times are in milliseconds since 1970.
 ///
-/// A table needs a check until a comparison that began after the latest request has ended with a result.
+/// Each request for a check has a sequence number. Only a comparison that began after the latest request can satisfy
+/// that request, because an earlier comparison may have read the table before the change that caused the request.
 package struct TableCheckLedger: Sendable {
     /// The result of one comparison of a table with its topic.
     package enum Outcome: Equatable, Sendable {
@@ -12,11 +13,12 @@ package struct TableCheckLedger: Sendable {
         case unverifiable(String)
         /// The comparison has failed for the given reason, and will be repeated.
         case failed(String)
-        /// The table is not compared, because the given settings make its topic incomplete on purpose.
+        /// The table is not compared, because a setting omits rows on purpose. The text names that setting.
         case exempt(String)
     }
 
-    /// The value that identifies the requests that a comparison can satisfy.
+    /// The sequence number of the latest request when a comparison began. The comparison satisfies only the requests up
+    /// to that number.
     package struct Ticket: Sendable {
         fileprivate let sequence: Int
 
@@ -41,16 +43,16 @@ package struct TableCheckLedger: Sendable {
         /// The number of consecutive failed comparisons.
         var failures = 0
         /// The earliest time for a check after an event that recurs in normal operation.
-        var restsUntil: Int64 = 0
+        var backoffEnd: Int64 = 0
     }
 
     private static let retryDelayMin: Int64 = 1_000
     private static let retryDelayMax: Int64 = 600_000
     /// The pause before a check for a recurring event, as a multiple of the reading time of the previous check.
-    private static let restFactor: Int64 = 10
+    private static let backoffFactor: Int64 = 10
 
     var entries: [String: Entry] = [:]
-    /// True if `entries` had all captured tables at an earlier time, so that a table without an entry is new.
+    /// True once the ledger has listed all captured tables. From then on, a table without an entry is a new table.
     var isComplete = false
     /// A number that changes whenever the status or the stored form may have changed.
     package private(set) var version = 0
@@ -65,7 +67,8 @@ package struct TableCheckLedger: Sendable {
     /// Records the captured tables, and requests a check of each table that is new or has another fingerprint.
     ///
     /// - Parameter fingerprints: A text for each table that changes with the table's definition.
-    /// - Parameter exemptions: For the first update, the reason why a table's topic is incomplete on purpose.
+    /// - Parameter exemptions: The tables whose topics are incomplete on purpose, each with the reason. Only the first
+    ///   update uses the exemptions.
     /// - Returns: The tables that are no longer captured.
     package mutating func update(to fingerprints: [String: String], exemptions: [String: String])
         -> [String]
@@ -103,7 +106,7 @@ package struct TableCheckLedger: Sendable {
         var entry = entries[table] ?? Entry()
         if entry.request == nil || (entry.suspicion == nil && event != nil) { version += 1 }
         sequence += 1
-        let notBefore = isRecurring ? entry.request?.notBefore ?? entry.restsUntil : 0
+        let notBefore = isRecurring ? entry.request?.notBefore ?? entry.backoffEnd : 0
         entry.request = Request(sequence: sequence, notBefore: notBefore, isRecurring: isRecurring)
         entry.suspicion = entry.suspicion ?? event
         entries[table] = entry
@@ -121,7 +124,8 @@ package struct TableCheckLedger: Sendable {
         }
     }
 
-    /// Forgets the suspicious events, because the user has accepted that some tables cannot be verified.
+    /// Clears the recorded events that may have changed rows without change events. The task calls this method when
+    /// the user has accepted that some tables cannot be verified.
     package mutating func acceptSuspicions() {
         for name in tables { entries[name]?.suspicion = nil }
         version += 1
@@ -144,24 +148,25 @@ package struct TableCheckLedger: Sendable {
 
     /// Records the outcome of a comparison.
     ///
-    /// - Parameter readingTime: The time in milliseconds for which the comparison has loaded the database and Kafka.
+    /// - Parameter readingTime: The time in milliseconds that the comparison's reads take at the configured rate. The
+    ///   backoff before the next check grows with this time.
     package mutating func record(
         _ outcome: Outcome, of table: String, ticket: Ticket, now: Int64, readingTime: Int64 = 0
     ) {
         guard var entry = entries[table] else { return }
         let isSatisfied = (entry.request?.sequence ?? 0) <= ticket.sequence
-        entry.restsUntil = now + max(Self.retryDelayMin, readingTime * Self.restFactor)
+        entry.backoffEnd = now + max(Self.retryDelayMin, readingTime * Self.backoffFactor)
         if case .failed = outcome {
             let delay = min(Self.retryDelayMin << min(entry.failures, 20), Self.retryDelayMax)
             entry.failures += 1
             entry.request?.notBefore = now + max(delay, readingTime)
-            // A failure does not replace an earlier result, unless the table needs a check and did not differ.
+            // Show the failure only if the table still needs a check. A known difference always remains in the status.
             if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
         } else {
             (entry.outcome, entry.checkedAt, entry.failures) = (outcome, now, 0)
             if isSatisfied { entry.request = nil }
             if isSatisfied, outcome == .equal { entry.suspicion = nil }
-            if entry.request?.isRecurring == true { entry.request?.notBefore = entry.restsUntil }
+            if entry.request?.isRecurring == true { entry.request?.notBefore = entry.backoffEnd }
         }
         entries[table] = entry
         version += 1

@@ -41,7 +41,8 @@ extension ChangeEventContents {
         return fields.first { $0.name == "name" }?.value.string
     }
 
-    /// Copies values into the fields of the same name. `target` keeps its fields, because it may have an older schema.
+    /// Copies each value into the field of `target` that has the same name. The method adds no field to `target`,
+    /// because `target` may have an older schema that lacks the field.
     private static func overlaying(_ fields: [(name: String, value: Value)], on target: Value)
         -> Value
     {

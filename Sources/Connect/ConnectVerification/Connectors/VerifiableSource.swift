@@ -38,8 +38,8 @@ package protocol CapturedTableReader: AnyObject {
     /// reader can still read other tables.
     func readRows(of table: String, _ receive: (ConnectRecord) throws -> Void) throws(ConnectError)
 
-    /// Returns true if an ordinary query of the table has to wait for a lock. During `readRows`, this means that DDL
-    /// waits for the reader, and that all other users of the table wait behind the DDL.
+    /// Returns true if an ordinary query of the table has to wait for a lock. During `readRows`, a true result means
+    /// that a DDL statement is waiting for the reader's lock, and that all other queries are queued behind the DDL.
     func isBlocked(_ table: String) throws(ConnectError) -> Bool
 
     /// Returns the reason why the events from `readRows` lack values of the table, or nil if the events are complete.
@@ -48,7 +48,7 @@ package protocol CapturedTableReader: AnyObject {
     /// Returns true if a value is the placeholder for a value that an update did not change.
     func isPlaceholder(_ value: Value) -> Bool
 
-    /// Remembers the change log's current position, which is later than every change that `readRows` has seen.
+    /// Records the change log's current position, which is later than every change that `readRows` has seen.
     func markLogPosition() throws(ConnectError)
 
     /// Returns true if the connector's stored offsets have reached the marked position, and no snapshot is running.

@@ -6,7 +6,7 @@ internal import ConnectVerification
 internal import Model
 private import Synchronization
 
-/// The connection between a running capture task and the threads that verify and repair its topics (decision 0375).
+/// The state that a running capture task shares with the threads that verify and repair its topics (decision 0375).
 ///
 /// A repair gives its records to the task, which writes them after one of its own batches. The task omits the records
 /// of each key for which the task has written a live change since the repair began, because that change is newer.

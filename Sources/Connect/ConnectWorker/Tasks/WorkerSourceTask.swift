@@ -38,7 +38,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
     private var reportedConverters: Set<String> = []
     /// The error that the status shows while the producer is stalled.
     private var stall: ConnectError?
-    /// The connection to the verifications of a capture task, and the version of the ledger that the status shows.
+    /// The state that a capture task shares with its verifications, and the ledger version that the status shows.
     private var verified: (task: VerifiedTask, publishedVersion: Int?)?
 
     init(_ control: TaskThreadControl, _ services: PluginServices) throws(ConnectError) {
@@ -207,7 +207,8 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         try services.worker.verifiedTasks.add(connection, services)
     }
 
-    /// Shows the states of a capture task's tables, and completes the delivery of the records of a repair.
+    /// Publishes the verification states of a capture task's tables. If a repair has written records, this method also
+    /// flushes these records or requests the commit of their transaction.
     private func serveVerifications() throws(ConnectError) {
         guard let (connection, version) = verified else { return }
         let checks = connection.checks
@@ -251,7 +252,8 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             throw error
         }
         services.reportRetryCause(stall)
-        // The records of a repair follow a converted batch, so an idle task needs a batch that has no effect.
+        // The task writes the records of a repair only after it has converted a batch. If the poll has returned no
+        // records, create a batch with one empty record.
         if records.isEmpty, verified?.task.hasQueuedRecords == true {
             records = [SourceRecord(sourcePartition: [:], sourceOffset: nil, record: nil)]
         }

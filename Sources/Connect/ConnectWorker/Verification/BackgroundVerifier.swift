@@ -7,7 +7,8 @@ internal import Platform
 /// The thread that performs the checks that a capture task requests, for as long as the task runs (decision 0375).
 enum BackgroundVerifier {
     private static let pollInterval = Duration.milliseconds(250)
-    /// The maximum number of tables in one verification. The status shows their results when all of them are compared.
+    /// The maximum number of tables in one verification. The status shows a result only after the verification has
+    /// compared all its tables.
     private static let tablesMax = 32
 
     static func start(for task: VerifiedTask, setup: ConnectorSetup, worker: Worker) throws {

@@ -16,12 +16,13 @@ final class SourceScan {
 
     /// Maps each compared topic to the number of its group in `TableComparison`.
     private(set) var groups: [String: Int] = [:]
-    /// The groups with a row that the comparison lacks, so that a key may wrongly seem to be only in the topic.
+    /// The groups in which the scan has skipped a table row. The key of a skipped row appears to be only in the topic.
     private(set) var groupsWithSkippedRows: Set<Int> = []
 
     private let session: VerificationSession
     private let reader: any CapturedTableReader
-    /// For a repair, the keys to compare. The comparison then keeps the encoded records as payloads.
+    /// The keys that a repair compares, or nil to compare all keys. For a repair, the comparison also keeps the encoded
+    /// records as payloads.
     private let repairedKeys: KeyFilter?
     private var windowStarts: [TopicPartition: Offset] = [:]
     private var positions: [TopicPartition: Offset] = [:]
@@ -68,7 +69,7 @@ final class SourceScan {
                 try session.reportProgress(
                     "reading \(table.name)", completed: count,
                     total: table.description.estimatedRows)
-                try giveWayToDDL(on: table.name, nextProbe: &nextProbe)
+                try abortIfBlockingDDL(on: table.name, nextProbe: &nextProbe)
             }
             count += 1
             try session.countRead()
@@ -100,8 +101,9 @@ final class SourceScan {
         }
     }
 
-    /// Ends a background scan whose lock delays DDL, because all other queries of the table wait behind that DDL.
-    private func giveWayToDDL(on table: String, nextProbe: inout Duration) throws {
+    /// Aborts a background scan if a DDL statement is waiting for the scan's lock, because all other queries of the
+    /// table are queued behind that statement.
+    private func abortIfBlockingDDL(on table: String, nextProbe: inout Duration) throws {
         guard session.options.backgroundRate != nil, session.services.uptime >= nextProbe else {
             return
         }

@@ -39,7 +39,8 @@ final class SourceVerification {
         }
         let ticket = session.task?.checks.withState { $0.ledger.ticket }
         let tables = try selectedTables()
-        // An event from before the scan that arrives after the comparison could spoil a topic that seemed equal.
+        // Wait for the events of all earlier changes. An old event that arrives after the comparison could overwrite the
+        // latest record of its key, although the status shows the table as verified.
         if ticket != nil { try session.waitUntilStreamed(by: reader) }
         var (results, differingKeys) = try compare(tables)
         for _ in 0..<Self.repairsMax {

@@ -192,7 +192,7 @@ final class VerificationSession {
         }
     }
 
-    /// Waits for a condition that the running task brings about. Throws if the task ends or stalls.
+    /// Waits until the running task has made `isDone` true. Throws if the task ends or stalls before that.
     func waitForTask(_ activity: String, until isDone: () -> Bool) throws {
         let start = services.uptime
         while !isDone() {

@@ -36,8 +36,8 @@ struct PartitionGeneration {
         (number, latest) = (Int(stored), (offset, fingerprint))
     }
 
-    /// Handles a record with which the task starts or has returned to an earlier offset. Returns true if the record
-    /// begins a new generation.
+    /// Checks the first record after the task has started or has returned to an earlier offset. Returns true if the
+    /// record begins a new generation.
     mutating func resume(at record: SinkRecord, _ context: any SinkTaskContext) throws(ConnectError)
         -> Bool
     {
