@@ -25,6 +25,7 @@ package final class S3Client {
         var responseBytesMax = 1 << 20
     }
 
+    private static let metadataPrefix = "x-amz-meta-"
     private static let timeoutMax = Duration.seconds(240)
     /// The maximum size of one page of a listing, which suffices for 1,000 escaped keys of the maximum length.
     private static let listingBytesMax = 8 << 20
@@ -124,6 +125,21 @@ package final class S3Client {
         return response.body
     }
 
+    /// Returns a value of an object's user-defined metadata, or nil if the object does not exist. The value is empty if
+    /// the object lacks the name, or if the object is empty or archived and therefore cannot be read.
+    package func metadataValue(named name: String, of key: String) throws(ObjectStoreError)
+        -> String?
+    {
+        // Request one byte instead of sending HEAD, because the response to HEAD has no error code.
+        let operation = Operation(
+            method: "GET", key: key, headers: [HTTPHeaderField("range", "bytes=0-0")],
+            timeout: Self.timeout(forBytes: 0))
+        let response = try perform(
+            operation, tolerating: "NoSuchKey", "InvalidRange", "InvalidObjectState")
+        guard response.isSuccess else { return response.errorCode == "NoSuchKey" ? nil : "" }
+        return response.header(Self.metadataPrefix + name) ?? ""
+    }
+
     /// Deletes an object. The deletion of an object that does not exist succeeds.
     func deleteObject(_ key: String) throws(ObjectStoreError) {
         let operation = Operation(method: "DELETE", key: key, timeout: Self.timeout(forBytes: 0))
@@ -151,24 +167,32 @@ package final class S3Client {
         throw incompleteResponseError(operation)
     }
 
-    package func putObject(_ key: String, _ body: SharedBytes) throws(ObjectStoreError) {
-        _ = try putObject(key, body, mode: .overwrite)
+    package func putObject(_ key: String, _ body: SharedBytes, metadata: [String: String] = [:])
+        throws(ObjectStoreError)
+    {
+        _ = try putObject(key, body, mode: .overwrite, metadata: metadata)
     }
 
     /// Uploads an object with one request. Returns false if `mode` is `createOnly` and the object exists.
-    func putObject(_ key: String, _ body: SharedBytes, mode: ObjectWriteMode)
+    func putObject(
+        _ key: String, _ body: SharedBytes, mode: ObjectWriteMode, metadata: [String: String] = [:]
+    )
         throws(ObjectStoreError) -> Bool
     {
-        var operation = Operation(method: "PUT", key: key, headers: objectHeaders, body: body)
+        var operation = Operation(
+            method: "PUT", key: key, headers: objectHeaders(with: metadata), body: body)
         operation.checksum = checksum(of: body)
         // The entity tag is required, because a web server other than S3 may return 200 without storing the data.
         return try createObject(operation, mode: mode) { $0.header("ETag") }
     }
 
     /// Starts a multipart upload and returns its id.
-    package func createUpload(_ key: String) throws(ObjectStoreError) -> String {
+    package func createUpload(_ key: String, metadata: [String: String] = [:])
+        throws(ObjectStoreError) -> String
+    {
         var operation = Operation(
-            method: "POST", key: key, query: ["uploads": ""], headers: objectHeaders, body: .empty)
+            method: "POST", key: key, query: ["uploads": ""],
+            headers: objectHeaders(with: metadata), body: .empty)
         if sendsCRC32C {
             operation.headers.append(HTTPHeaderField("x-amz-checksum-algorithm", "CRC32C"))
         }
@@ -219,6 +243,13 @@ package final class S3Client {
         let request = try makeSignedRequest(for: operation, credentials)
         let response = try environment.perform(request, to: "S3", via: proxy, isCancellable: false)
         guard response.isSuccess else { throw handleErrorResponse(to: operation, response) }
+    }
+
+    private func objectHeaders(with metadata: [String: String]) -> [HTTPHeaderField] {
+        objectHeaders
+            + metadata.sorted { $0.key < $1.key }.map {
+                HTTPHeaderField(Self.metadataPrefix + $0, $1)
+            }
     }
 
     /// Returns the timeout of a request that transfers at most `count` bytes, assuming at least 256 KiB per second.

@@ -152,6 +152,19 @@ class S3Sink(S3TestCase):
         wait_for_objects(*objects, [20, 21, 22])
         self.assertEqual(self.ids("reused")["partition=0/reused+0+0000000000+3.json"], [20, 21, 22])
 
+    def test_s3_sink_never_overwrites_an_object_of_another_connector_and_replaces_only_its_own_objects(self):
+        foreign = "partition=0/inherited+0+0000000003.json"
+        self.store.put(f"topics/inherited/{foreign}", b'{"id":99}\n')
+        self.produce("inherited", rows(range(6)))
+        self.sink("inherited")
+        self.wait_for_commit("inherited", 6)
+        objects = self.ids("inherited")
+        self.assertEqual((objects[foreign], sorted(objects.values())), ([99], [[0, 1, 2], [3, 4, 5], [99]]))
+        self.assertRegex(" ".join(objects), r"inherited\+0\+0000000003\+[0-9a-f]{16}\.json")
+        self.set_offsets("inherited")
+        self.wait_for_commit("inherited", 6)
+        self.assertEqual(self.ids("inherited"), objects)
+
     def test_a_multipart_avro_upload_completes_even_if_its_last_requests_fail_once(self):
         seen = set()
 
@@ -256,7 +269,7 @@ class S3Sink(S3TestCase):
             )
             self.wait_for_commit(name, 80)
             self.assertEqual(sorted(self.ids(f"{name}/many").values()), [[number] for number in range(80)])
-        self.assertEqual(sum("/slow/many/" in request.path for request in self.proxy.requests), 80)
+        self.assertEqual(sum("/slow/many/" in each.path and each.command == "PUT" for each in self.proxy.requests), 80)
 
     def test_s3_sink_fails_if_the_server_returns_200_but_is_not_an_s3_server(self):
         self.produce("website", rows(range(3)))

@@ -124,6 +124,10 @@ class SeaweedFS:
         status, _, body = exchange(self.filer_port, "GET", path, headers={"Accept": "application/json"})
         return body if status == 200 else None
 
+    def put(self, key, body):
+        status, _, _ = exchange(self.filer_port, "PUT", urllib.parse.quote(f"/buckets/{BUCKET}/{key}"), body)
+        assert status in (200, 201), status
+
     def keys(self, directory):
         found = []
         for entry in json.loads(self.get(directory + "/", "?limit=100000") or "{}").get("Entries") or []:
@@ -152,6 +156,8 @@ class Endpoint:
                     status, headers, body = response
                     self.send_response(status)
                     for name in {"ETag", "Etag", "Retry-After", "Location", "Content-Range"} & headers.keys():
+                        self.send_header(name, headers[name])
+                    for name in (name for name in headers if name.lower().startswith("x-amz-meta-")):
                         self.send_header(name, headers[name])
                     self.send_header("Content-Length", str(len(body)))
                     self.end_headers()

@@ -100,14 +100,19 @@ struct ObjectLayout {
     /// because a transform could give records of different topics the same topic and offset.
     ///
     /// - Parameter generation: The number of the `PartitionGeneration`, which the key omits if the number is 1.
-    func objectKey(startingWith first: SinkRecord, in directory: String, generation: Int = 1)
+    /// - Parameter suffix: An additional part of the name, for an object whose usual key belongs to another object.
+    func objectKey(
+        startingWith first: SinkRecord, in directory: String, generation: Int = 1,
+        suffix: String? = nil
+    )
         -> String
     {
         let (topic, digits) = (first.origin.topic, String(first.offset))
         let offset = String(repeating: "0", count: max(offsetWidth - digits.count, 0)) + digits
         let name =
             [topic, String(first.origin.partition), offset].joined(separator: fileDelimiter)
-            + (generation > 1 ? fileDelimiter + String(generation) : "") + fileExtension
+            + (generation > 1 ? fileDelimiter + String(generation) : "")
+            + (suffix.map { fileDelimiter + $0 } ?? "") + fileExtension
         return root + [topic, directory, name].joined(separator: directoryDelimiter)
     }
 
@@ -116,8 +121,8 @@ struct ObjectLayout {
         let repeated =
             record.origin.topic.utf8.count + directoryDelimiter.utf8.count
             + fileDelimiter.utf8.count
-        // A partition number and a generation have at most 10 digits, and an offset at most 19.
-        let numbers = 20 + fileDelimiter.utf8.count + max(offsetWidth, 19)
+        // A partition number and a generation have at most 10 digits, a suffix has 16, and an offset at most 19.
+        let numbers = 36 + 2 * fileDelimiter.utf8.count + max(offsetWidth, 19)
         let length =
             root.utf8.count + 2 * repeated + directory.utf8.count + numbers
             + fileExtension.utf8.count

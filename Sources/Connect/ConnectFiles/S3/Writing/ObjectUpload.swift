@@ -19,6 +19,7 @@ final class ObjectUpload {
     private static let rowGroupMemoryMin = 1 << 20
 
     let key: String
+    private let metadata: [String: String]
     private let client: SinkBucket
     /// The gzip compressor, or nil if compression is disabled or the compressed stream has ended.
     private var gzip: GzipStream?
@@ -32,10 +33,13 @@ final class ObjectUpload {
     private var uploadID: String?
     private var uploadedParts: [S3Client.UploadedPart] = []
 
-    init(key: String, gzipLevel: Int32?, container: ContainerWriter?, client: SinkBucket)
+    init(
+        key: String, metadata: [String: String], gzipLevel: Int32?, container: ContainerWriter?,
+        client: SinkBucket
+    )
         throws(ConnectError)
     {
-        self.key = key
+        (self.key, self.metadata) = (key, metadata)
         self.client = client
         switch container {
         case .avro(let writer): avro = writer
@@ -86,7 +90,8 @@ final class ObjectUpload {
     /// Uploads the buffer as a part, if it has at least `size` bytes.
     func uploadPart(ifAtLeast size: Int) throws(ConnectError) {
         guard buffer.count >= size else { return }
-        let id = if let uploadID { uploadID } else { try client.createUpload(key) }
+        let id =
+            if let uploadID { uploadID } else { try client.createUpload(key, metadata: metadata) }
         uploadID = id
         let part = try client.perform { s3 throws(ObjectStoreError) in
             try s3.uploadPart(key, upload: id, number: uploadedParts.count + 1, SharedBytes(buffer))
@@ -103,7 +108,9 @@ final class ObjectUpload {
         } catch { throw encodingError(error) }
         // Release the writer, so that a retry of this method does not write a second Parquet footer.
         parquet = nil
-        guard let uploadID else { return try client.putObject(key, SharedBytes(buffer)) }
+        guard let uploadID else {
+            return try client.putObject(key, SharedBytes(buffer), metadata: metadata)
+        }
         try uploadPart(ifAtLeast: 1)
         try client.perform { s3 throws(ObjectStoreError) in
             try s3.completeUpload(key, upload: uploadID, parts: uploadedParts)

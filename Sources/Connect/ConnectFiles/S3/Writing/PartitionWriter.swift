@@ -1,4 +1,5 @@
 internal import ConnectAPI
+internal import ObjectStore
 
 /// A sink record together with its encoded value, its partitioning time and its S3 directory.
 struct EncodedRecord {
@@ -62,6 +63,8 @@ final class PartitionWriter {
 
     /// The time in milliseconds after which the task warns that a batch replayed from the journal is still incomplete.
     private static let replayTimeMax: Int64 = 60_000
+    /// The name under which an object's metadata has the fingerprint of the object's first record.
+    private static let fingerprintMetadataName = "first-record"
 
     private let partition: SinkPartition
     private let context: any SinkTaskContext
@@ -132,12 +135,13 @@ final class PartitionWriter {
         let id = ObjectID(
             directory: Array(directory.utf8), schema: stored.source.record.value.schema)
         if batch.positions[id] == nil {
-            let key = layout.objectKey(
-                startingWith: record.source, in: directory, generation: generation.number)
-            let container = try layout.makeContainer(startingWith: stored.source.record)
-            batch.objects.append(
-                try ObjectUpload(
-                    key: key, gzipLevel: layout.gzipLevel, container: container, client: client))
+            do {
+                batch.objects.append(try openObject(startingWith: stored.source, in: directory))
+            } catch {
+                // A batch without records must not be rotated. The retry of this record opens the batch again.
+                if batch.recordCount == 0 { self.batch = nil }
+                throw error
+            }
             batch.positions[id] = batch.objects.count - 1
             memorySize += batch.objects[batch.objects.count - 1].memorySize
         }
@@ -152,6 +156,31 @@ final class PartitionWriter {
             batch.journaledEnd.map { batch.lastOffset >= $0 }
             ?? (batch.recordCount - batch.uncountedRecords >= policy.flushSize
                 || batch.byteCount >= RotationPolicy.bytesMax)
+    }
+
+    /// Creates an object. The object may replace only an object that this sink has started with the same record. If any
+    /// other object has the usual key, the new object's key includes the record's fingerprint (decision 0416).
+    private func openObject(startingWith first: SinkRecord, in directory: String)
+        throws(ConnectError) -> ObjectUpload
+    {
+        let digits = String(first.fingerprint, radix: 16)
+        let fingerprint = String(repeating: "0", count: 16 - digits.count) + digits
+        var key = layout.objectKey(
+            startingWith: first, in: directory, generation: generation.number)
+        let existing = try client.perform { s3 throws(ObjectStoreError) in
+            try s3.metadataValue(named: Self.fingerprintMetadataName, of: key)
+        }
+        if let existing, existing != fingerprint {
+            context.log.warn("objectKeyTaken", ["partition": partition, "key": key])
+            key = layout.objectKey(
+                startingWith: first, in: directory, generation: generation.number,
+                suffix: fingerprint)
+        }
+        return try ObjectUpload(
+            key: key, metadata: [Self.fingerprintMetadataName: fingerprint],
+            gzipLevel: layout.gzipLevel,
+            container: layout.makeContainer(startingWith: first.record),
+            client: client)
     }
 
     /// Returns a record converted to the batch's latest schema, or nil if the record keeps its own schema.

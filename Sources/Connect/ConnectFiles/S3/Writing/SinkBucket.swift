@@ -38,12 +38,15 @@ final class SinkBucket {
         do { try client.checkAccess() } catch { throw ConnectError(error) }
     }
 
-    func createUpload(_ key: String) throws(ConnectError) -> String {
-        try perform { s3 throws(ObjectStoreError) in try s3.createUpload(key) }
+    func createUpload(_ key: String, metadata: [String: String]) throws(ConnectError) -> String {
+        try perform { s3 throws(ObjectStoreError) in try s3.createUpload(key, metadata: metadata) }
     }
 
-    func putObject(_ key: String, _ body: SharedBytes) throws(ConnectError) {
-        try perform { s3 throws(ObjectStoreError) in try s3.putObject(key, body) }
+    func putObject(_ key: String, _ body: SharedBytes, metadata: [String: String] = [:])
+        throws(ConnectError)
+    {
+        try perform { s3 throws(ObjectStoreError) in try s3.putObject(key, body, metadata: metadata)
+        }
     }
 
     func abortUpload(_ key: String, upload: String) throws(ConnectError) {
