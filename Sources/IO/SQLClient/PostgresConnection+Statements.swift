@@ -157,7 +157,12 @@ extension PostgresConnection {
                     nullable: pq.pointee.PQresultErrorMessage(result)))
         }
         // The detail of a constraint violation is omitted, because it contains row data that must not be logged.
-        let parts = [field("M"), state.hasPrefix("23") ? nil : field("D"), field("H")]
+        // If a function such as a trigger has failed, the last line of the context W names that function.
+        let function = field("W")?.split(separator: "\n").last.map { String($0) }
+        let parts = [
+            field("M"), state.hasPrefix("23") ? nil : field("D"), field("H"),
+            function?.includes("PL/pgSQL") == true ? function : nil,
+        ]
         let message = parts.compactMap { $0 }.joined(separator: ": ")
         let error = SQLError(sqlState: state, message: message)
         // Types such as hstore and ltree report invalid input as a syntax error or an internal error. The context W

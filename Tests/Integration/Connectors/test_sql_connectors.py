@@ -281,12 +281,17 @@ class WithPostgreSQL(ServerScenarios, WorkerTestCase):
             CREATE TABLE exhausted (id int, name text, n smallserial); SELECT setval('exhausted_n_seq', 32767);
             CREATE TABLE frozen (id int, name text); CREATE VIEW narrow AS SELECT id FROM frozen;
             CREATE FUNCTION halt() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE 'maintenance'; END $$;
-            CREATE TRIGGER halt BEFORE INSERT ON frozen EXECUTE FUNCTION halt()""")
+            CREATE TRIGGER halt BEFORE INSERT ON frozen EXECUTE FUNCTION halt();
+            CREATE TABLE audited (id int, name text); CREATE TABLE audit (author text NOT NULL);
+            CREATE FUNCTION audit() RETURNS trigger LANGUAGE plpgsql AS
+                $$ BEGIN INSERT INTO audit VALUES (NULL); END $$;
+            CREATE TRIGGER audit AFTER INSERT ON audited EXECUTE FUNCTION audit()""")
         self.produce("blocked", (None, struct(ROW, 1, "a")))
         for table, state in {
             "unpartitioned": "23514",
             "exhausted": "2200H",
             "frozen": "P0001",
+            "audited": "23502",
             "narrow": "42809",
         }.items():
             self.sink(

@@ -134,6 +134,8 @@ extension SQLError {
         if product == .sqlite {
             return mentions("constraint failed", "datatype mismatch", "too big", "cannot store")
         }
+        // A statement inside a trigger has failed, for example because it violates a constraint of an audit table.
+        if mentions("PL/pgSQL"), !mentions(" RAISE") { return false }
         switch sqlState ?? "" {
         // A trigger has raised an error, a subquery has returned several rows, or a sequence is exhausted.
         case "P0001", "45000", "21000", "2200H": return false
