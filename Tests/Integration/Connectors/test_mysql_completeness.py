@@ -310,6 +310,13 @@ class BadInput:
         self.sql("SET binlog_format = STATEMENT; UPDATE sums s RIGHT JOIN items i USING (id) SET i.version = 1")
         self.assert_fails("checksums.items", "binlog_format")
 
+    def test_statements_that_are_logged_as_text_and_write_to_a_temporary_table_or_a_view_cause_only_a_check(self):
+        self.prepare("indirect", ITEMS + "CREATE VIEW recent AS SELECT * FROM items;", 1)
+        self.start_streaming()
+        self.sql("""SET binlog_format = STATEMENT; CREATE TEMPORARY TABLE scratch (id int);
+            INSERT INTO scratch VALUES (1); UPDATE recent SET version = 1""")
+        self.wait_for_warning("indirect.items differs from its topic in 1 row")
+
     def test_the_task_fails_if_a_session_logs_only_some_columns_of_a_row(self):
         self.prepare("partial", rows=1)
         self.start_streaming()

@@ -25,7 +25,7 @@ struct StatementDecoder {
         var entry = try reader.read(query, schema: history.schema)
         let effects = entry.effects
         if !place.ignoresRows {
-            try checkStatementTargets(of: effects, database: entry.database)
+            try checkStatementTargets(of: effects)
             for name in effects.affectedTables where try settings.captures(name) {
                 writer.events.checks.request(
                     of: name.description, because: "DDL has changed the table")
@@ -70,31 +70,19 @@ struct StatementDecoder {
         return result
     }
 
-    /// Throws if a statement that is logged as text instead of rows may have changed a captured table.
-    private func checkStatementTargets(of effects: StatementEffects, database: String) throws {
+    /// Throws if a statement that is logged as text instead of rows writes to a captured table. If the statement writes
+    /// to other tables, this method requests a check of all captured tables.
+    private func checkStatementTargets(of effects: StatementEffects) throws {
         guard let targets = effects.statementTargets else { return }
         let known = targets.filter { name in
             history.schema.tables[name] != nil || effects.tables.contains { $0.name == name }
         }
-        let remedy = "Set binlog_format=ROW in the server and in all sessions."
         if let table = try known.first(where: settings.decodes) {
             throw UndecodableEvent(
                 reason: "it is a statement about \(table) that was logged as text instead of rows",
-                remedy: remedy)
+                remedy: "Set binlog_format=ROW in the server and in all sessions.")
         }
-        // Without a known table, the statement may use a view, a function, or a table whose definition is unknown.
-        if known.isEmpty,
-            !targets.contains(where: {
-                $0.schema != database && settings.isSystemDatabase($0.schema)
-            }),
-            try targets.contains(where: { try $0.schema != "" && settings.captures($0) })
-        {
-            throw UndecodableEvent(
-                reason:
-                    "it is a statement that was logged as text instead of rows, and that may change captured tables",
-                remedy: remedy)
-        }
-        guard !targets.contains(where: { settings.isSystemDatabase($0.schema) }) else { return }
+        guard !targets.allSatisfy({ settings.isSystemDatabase($0.schema) }) else { return }
         // The statement may still have changed a captured table through a view, a trigger or a function.
         writer.events.checks.withState {
             $0.ledger.requestChecksOfAllTables(
