@@ -5,7 +5,8 @@ internal import ConnectVerification
 internal import SQLClient
 
 /// A reader that gives the verification access to the tables that the connector captures. The reader reads each table
-/// with one query, so that a fault in the paging of snapshots cannot hide the same rows from the verification.
+/// with one unordered query, so that a fault in the sorting or the paging of snapshots cannot hide the same rows from
+/// the verification.
 final class MySQLTableReader: CapturedTableReader {
     private static let lockWaitTimeoutError = 1205
 
@@ -102,7 +103,8 @@ final class MySQLTableReader: CapturedTableReader {
                     marker: .incremental, time: writer.events.now &* 1_000, file: end.file,
                     position: end.position), database: qualified.schema, table: qualified.table)
             let scan = try TableScan(
-                table, request: SnapshotRequest(.incremental), suffix: suffix, on: connection,
+                table, request: SnapshotRequest(.incremental), suffix: suffix, isOrdered: false,
+                on: connection,
                 catalog: catalog)
             // Compare the definitions instead of locking the table in a transaction. A transaction would keep its
             // metadata lock, and block DDL, if the worker lost its connection before the COMMIT.

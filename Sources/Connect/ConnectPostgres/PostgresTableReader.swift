@@ -5,7 +5,8 @@ internal import ConnectVerification
 internal import SQLClient
 
 /// A reader that gives the verification access to the tables that `PostgresConnector` captures. The reader reads each
-/// table with one query, so that a fault in the paging of snapshots cannot hide the same rows from the verification.
+/// table with one unordered query, so that a fault in the sorting or the paging of snapshots cannot hide the same rows
+/// from the verification.
 final class PostgresTableReader: CapturedTableReader {
     private typealias Keys = PostgresKeys
 

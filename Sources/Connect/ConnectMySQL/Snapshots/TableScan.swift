@@ -33,8 +33,10 @@ final class TableScan {
     /// Starts the query at the request's cursor.
     ///
     /// - Parameter suffix: The end of the query, such as a LIMIT clause.
+    /// - Parameter isOrdered: False if the server may return the rows in any order. Such a scan cannot be resumed.
     init(
         _ table: CapturedTable, request: SnapshotRequest, suffix: String = "",
+        isOrdered: Bool = true,
         on connection: MariaDBConnection,
         catalog: MySQLCatalog
     ) throws {
@@ -47,7 +49,8 @@ final class TableScan {
         }
         let isProvided = columns.map { provided.contains(where: $0.isNamed) }
         let keyIndexes =
-            table.orderingIndexes.allSatisfy { isProvided[$0] } ? table.orderingIndexes : []
+            isOrdered && table.orderingIndexes.allSatisfy { isProvided[$0] }
+            ? table.orderingIndexes : []
         let exactIndexes = keyIndexes.filter { Self.hasAmbiguousText(columns[$0]) }
         let keyColumns = keyIndexes.map { Self.description(ofKeyColumn: columns[$0], in: table) }
         (self.keyIndexes, self.exactIndexes) = (keyIndexes, exactIndexes)

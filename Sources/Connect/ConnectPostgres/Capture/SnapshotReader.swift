@@ -26,7 +26,7 @@ final class SnapshotReader: SnapshotPart {
         }
     }
 
-    /// The number of rows that the reader reads from a table.
+    /// The number of rows that the reader reads from a table. Only `chunk` sorts the rows by their key.
     enum Limit {
         /// The chunk size in an incremental snapshot of a table with a key, and otherwise all rows.
         case chunk
@@ -178,7 +178,8 @@ final class SnapshotReader: SnapshotPart {
         let names = relation.columns.map(\.name)
         let query = try SnapshotQuery(
             table: table, request: request, settings: settings, connection: catalog.connection)
-        let isOrdered = order.allSatisfy(query.returnsColumn)
+        let isOrdered =
+            if case .chunk = limit { order.allSatisfy(query.returnsColumn) } else { false }
         let scan = TableScan(
             table: try catalog.capturedTable(relation, definition: definition),
             keyIndexes: isOrdered ? order.compactMap(names.firstIndex) : [])
