@@ -6,6 +6,10 @@ internal import SQLClient
 ///
 /// The fingerprint of a table consists of the `xmin` of each catalog row that defines or publishes the table or one of
 /// its partitions. An `xmin` also reveals a change that was later reverted.
+///
+/// Publishing a table does not wait for the transactions that are writing to the table, and the stream omits their
+/// earlier changes. The fingerprint therefore also shows whether such a transaction is still open, so that the table is
+/// checked again when the transaction has ended.
 struct TableFingerprints {
     let catalog: PostgresCatalog
     let coverage: PublicationCoverage
@@ -49,7 +53,14 @@ struct TableFingerprints {
             EXISTS (SELECT FROM pg_publication_rel
                 WHERE prpubid = p.oid AND prrelid = ANY (lineage) AND prqual IS NOT NULL)
             """
+        let schemaVersions = """
+            UNION ALL SELECT n.xmin FROM pg_publication_namespace n WHERE pnpubid = p.oid
+            """
         let query: SQLStatement = """
+            WITH locks AS (SELECT * FROM pg_locks WHERE granted), writers AS (
+                SELECT t.relation, x.transactionid FROM locks t JOIN locks x USING (virtualtransaction)
+                WHERE t.mode = 'RowExclusiveLock' AND x.locktype = 'transactionid' AND x.mode = 'ExclusiveLock'
+                    AND t.database = (SELECT oid FROM pg_database WHERE datname = current_database()))
             SELECT c.oid, concat_ws('/', c.oid, c.xmin, c.relfilenode, p.xmin, \(sql: hasFilters ? schemas : "''"),
                     (SELECT xmin FROM pg_namespace WHERE oid = c.relnamespace),
                     (SELECT string_agg(concat(a.xmin, ':', (SELECT sum(e.xmin::text::bigint) FROM pg_enum e
@@ -60,7 +71,12 @@ struct TableFingerprints {
                     (SELECT string_agg(r.xmin::text, ',' ORDER BY r.oid) FROM pg_publication_rel r
                         WHERE prpubid = p.oid AND prrelid = ANY (lineage)),
                     (SELECT string_agg(i.xmin::text, ',' ORDER BY inhrelid) FROM pg_inherits i
-                        WHERE inhrelid = ANY (lineage))),
+                        WHERE inhrelid = ANY (lineage)),
+                    (SELECT 'writer' FROM writers w WHERE w.relation = c.oid AND EXISTS (
+                        SELECT FROM (SELECT p.xmin \(sql: hasFilters ? schemaVersions : "")
+                            UNION ALL SELECT r.xmin FROM pg_publication_rel r
+                                WHERE prpubid = p.oid AND prrelid = ANY (lineage)) published(id)
+                        WHERE age(published.id) >= 0 AND age(published.id) < age(w.transactionid)) LIMIT 1)),
                 (pg_stat_get_tuples_inserted(c.oid) + pg_stat_get_tuples_updated(c.oid)
                     + pg_stat_get_tuples_deleted(c.oid))::text,
                 NOT (pubinsert AND pubupdate AND pubdelete) OR \(sql: hasFilters ? rowFilter : "false")
