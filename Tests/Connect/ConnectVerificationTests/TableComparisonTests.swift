@@ -32,7 +32,7 @@ struct TableComparisonTests {
         var (partCount, payloads) = (0, [[UInt8]: Int]())
         let results = try comparison.compare(
             onProgress: { _, _ in partCount += 1 },
-            onDifference: { payloads[$0.payload, default: 0] += 1 })
+            onDifference: { payloads[$0.inTable.payload + $0.inTopic.payload, default: 0] += 1 })
         // A repair receives the table's row, or the latest record of a key that the table lacks.
         #expect(payloads == [[9]: 600, [2]: 300])
         return (results[0], partCount)
@@ -57,6 +57,34 @@ struct TableComparisonTests {
         for (result, _) in runs {
             #expect(result.counts == [.onlyInTable: 300, .onlyInTopic: 300, .different: 300])
             #expect(result.examples.prefix(4).map(\.key.description) == ["1", "2", "3", "11"])
+        }
+    }
+
+    /// Each case has the number of copies in the table, the records, and the expected findings. `+` adds a copy and `-`
+    /// removes a copy. The records after `|` are in the window, and `/` continues in another partition.
+    @Test func `a comparison counts the copies of each row of a table without a key`() throws {
+        let cases: [(Int, String, [TableComparisonResult.Finding: Int64])] = [
+            (2, "+++-", [:]), (3, "+", [.onlyInTable: 2]), (1, "++++", [.onlyInTopic: 3]),
+            (1, "-+", [:]), (0, "-/+", [:]), (0, "|+", [:]), (1, "+|-", [:]),
+            (1, "++|-", [.undecided: 1]), (2, "+|+", [.undecided: 1]), (1, "|-", [.undecided: 1]),
+        ]
+        for (copies, records, expected) in cases {
+            let comparison = TableComparison(.tableToTopic) {
+                try MemoryFileSystem().open("/rows", .create)
+            }
+            let group = try comparison.addToGroup(table: "notes", topic: "shop.notes")
+            comparison.declareKeyless(group)
+            let copy = DigestedRow(key: RowKey(.int64(1)), columns: [])
+            for _ in 0..<copies { try comparison.add(copy, to: group) }
+            for (offset, symbol) in records.enumerated() where "+-".contains(symbol) {
+                let origin = TopicRecordOrigin(
+                    partition: records.prefix(offset).contains("/") ? 1 : 0, offset: Int64(offset),
+                    timestamp: 0, isInWindow: records.prefix(offset).contains("|"))
+                try comparison.add(
+                    symbol == "+" ? .write(copy) : .delete(copy.key), from: origin, to: group)
+            }
+            let counts = try comparison.compare(onProgress: { _, _ in })[0].counts
+            #expect(counts == expected, "\(copies) copies and \(records)")
         }
     }
 

@@ -98,8 +98,61 @@ class CapturedTables(VerificationTestCase):
         self.produce('{"id":9}', json.dumps(foreign))
         self.produce('{"id":1}', None)
         self.wait(lambda: [record.key() for record in self.reader.read(self.topic)[4:]] == [b'{"id":1}'], "the repair")
-        self.wait_for_status("public.items differs from its topic in 1 row.")
+        self.wait_for_status("public.items differs from its topic in 1 row.", "another topic.prefix")
         self.assertEqual(self.replayed(), {1: 0, 2: 0, 9: 0})
+
+    def test_a_repair_keeps_the_keys_of_a_table_that_is_routed_to_the_topic_during_the_verification(self):
+        route = {"type": "RegexRouter", "regex": "(.*items)_.*", "replacement": "$1"}
+        settings = {f"transforms_route_{name}": value for name, value in route.items()}
+        self.prepare("merged", rows=2, verification_mode="off", transforms="route", **settings)
+        self.start_streaming()
+        # The lock stops the verification after it has listed the tables.
+        holder = subprocess.Popen(self.postgres.client("merged"), stdin=subprocess.PIPE, text=True)
+        self.addCleanup(holder.kill)
+        print("BEGIN; LOCK items;", file=holder.stdin, flush=True)
+        locks = "SELECT count(*) FROM pg_locks WHERE relation = 'items'::regclass AND "
+        eventually(lambda: self.sql(locks + "mode = 'AccessExclusiveLock'") == [["1"]], "the lock")
+        path = "/connectors/merged/verification"
+        self.worker.request("POST", path, {"repair": True})
+        eventually(lambda: self.sql(locks + "NOT granted") != [["0"]], "the verification to wait")
+        self.sql(ITEMS.replace("items", "items_new") + "INSERT INTO items_new VALUES (3)")
+        self.wait(lambda: 3 in self.replayed(), "the row of the new table")
+        holder.communicate()
+        eventually(lambda: self.worker.request("GET", path)[1]["state"] != "RUNNING", "the verification to end")
+        (result,) = self.worker.request("GET", path)[1]["tables"]
+        self.assertEqual(self.replayed(), {1: 0, 2: 0, 3: 0})
+        self.assertIn("public.items_new was created during the verification", result["skipCause"])
+        self.assert_repairs(0)
+
+    def test_a_repair_corrects_the_number_of_identical_rows_of_a_table_without_a_key(self):
+        setup = """CREATE TABLE items (id int, version int DEFAULT 0); ALTER TABLE items REPLICA IDENTITY FULL;
+            INSERT INTO items VALUES (1), (1), (2), (3); CREATE PUBLICATION dbz_publication FOR TABLE items;"""
+        self.prepare("copies", setup)
+        self.start()
+        self.wait_for_tables({"public.items": "VERIFIED"})
+        self.change_without_events("DELETE FROM items WHERE id < 3; INSERT INTO items VALUES (1), (3), (3)")
+        self.wait_for_status("public.items differs from its topic in 4 rows")
+        self.assertEqual(self.verify("--repair")["outcome"], "equal")
+        changes = [((event["after"] or event["before"])["id"], event["op"]) for event in self.events()[4:]]
+        # The repair deletes all copies of the row 1 before it adds the remaining copy again.
+        expected = [(1, "d"), (1, "d"), (1, "r"), (2, "d"), (3, "r"), (3, "r")]
+        self.assertEqual(sorted(changes, key=lambda change: change[0]), expected)
+
+    def test_a_table_is_checked_again_after_a_transaction_that_wrote_to_it_before_it_was_published(self):
+        self.prepare_repairable("straddled", rows=1)
+        self.wait_for_tables({"public.items": "VERIFIED"})
+        self.sql("ALTER PUBLICATION dbz_publication DROP TABLE items")
+        writer = subprocess.Popen(self.postgres.client("straddled"), stdin=subprocess.PIPE, text=True)
+        self.addCleanup(writer.kill)
+        print("BEGIN; INSERT INTO items VALUES (2);", file=writer.stdin, flush=True)
+        writers = "SELECT count(*) FROM pg_stat_activity WHERE query ~ '^INSERT' AND state = 'idle in transaction'"
+        eventually(lambda: self.sql(writers) == [["1"]], "the insert")
+        # The second change makes the check that follows the publication visible in the status.
+        self.sql("INSERT INTO items VALUES (3); ALTER PUBLICATION dbz_publication ADD TABLE items")
+        self.wait_for_status("public.items differs from its topic in 1 row.")
+        self.wait_for_tables({"public.items": "DIFFERS"})
+        writer.communicate("COMMIT;")
+        self.wait_for_status("public.items differs from its topic in 2 rows.")
 
     def test_the_status_shows_a_row_whose_record_the_task_has_skipped(self):
         limits = {"errors_tolerance": "all", "producer_override_max_request_size": 5000}
@@ -109,7 +162,7 @@ class CapturedTables(VerificationTestCase):
         self.sql("INSERT INTO items VALUES (2, 0, repeat('x', 10000))")
         self.wait_for_status("public.items differs from its topic in 1 row. The task has skipped a record")
 
-    def test_a_slow_background_check_gives_way_to_ddl(self):
+    def test_a_slow_background_check_is_aborted_if_ddl_waits_for_its_lock(self):
         self.prepare_repairable("slow", rows=6000, verification_max_rows_per_second=100)
         scans = "SELECT count(*) FROM pg_locks WHERE relation = 'items'::regclass AND pid <> pg_backend_pid()"
         self.wait(lambda: self.sql(scans) == [["1"]], "the scan")
@@ -182,8 +235,10 @@ class CapturedTables(VerificationTestCase):
         self.sql("TRUNCATE items")
         self.assert_findings({"id=1": "onlyInTopic", "id=2": "onlyInTopic"})
 
-    def test_connect_verify_reports_an_incomplete_result_if_a_table_has_no_key_or_a_record_is_undecodable(self):
-        self.prepare("partial", ITEMS + "CREATE TABLE notes (line text); INSERT INTO notes VALUES ('a');", rows=1)
+    def test_connect_verify_reports_an_incomplete_result_if_events_do_not_identify_a_row_or_are_undecodable(self):
+        notes = "CREATE TABLE notes (line text); INSERT INTO notes VALUES ('a');"
+        flatten = {"transforms": "flat", "transforms_flat_type": "io.debezium.transforms.ExtractNewRecordState"}
+        self.prepare("partial", ITEMS + notes, rows=1, **flatten)
         self.start_streaming()
         result = self.verify()
         self.assertEqual(

@@ -62,7 +62,7 @@ extension TableCheckLedger {
         var rows = ""
         switch entry.outcome {
         case .equal: rows = "0"
-        case .differs(let count, let mayHaveExpired):
+        case .differs(let count, let mayHaveExpired, _):
             rows = String(count)
             if mayHaveExpired { flags += "e" }
         case .exempt: flags += "x"

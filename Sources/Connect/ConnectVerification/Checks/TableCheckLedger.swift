@@ -7,8 +7,9 @@ package struct TableCheckLedger: Sendable {
     /// The result of one comparison of a table with its topic.
     package enum Outcome: Equatable, Sendable {
         case equal
-        /// `mayHaveExpired` is true if the topic's retention can explain all differences.
-        case differs(rows: Int64, mayHaveExpired: Bool)
+        /// `mayHaveExpired` is true if the topic's retention can explain all differences. `repairObstacle` is the
+        /// reason why a repair cannot remove all differences, if such a reason is known.
+        case differs(rows: Int64, mayHaveExpired: Bool, repairObstacle: String? = nil)
         /// The table cannot be compared completely, for the given reason, and a repetition would not help.
         case unverifiable(String)
         /// The comparison has failed for the given reason, and will be repeated.
@@ -19,7 +20,7 @@ package struct TableCheckLedger: Sendable {
 
     /// The sequence number of the latest request when a comparison began. The comparison satisfies only the requests up
     /// to that number.
-    package struct Ticket: Sendable {
+    package struct Ticket: Equatable, Sendable {
         fileprivate let sequence: Int
 
         /// The ticket of an intermediate result, which satisfies no request.
@@ -163,7 +164,8 @@ package struct TableCheckLedger: Sendable {
             // Show the failure only if the table still needs a check. A known difference always remains in the status.
             if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
         } else {
-            (entry.outcome, entry.checkedAt, entry.failures) = (outcome, now, 0)
+            (entry.outcome, entry.checkedAt) = (outcome, now)
+            if ticket != .intermediate { entry.failures = 0 }
             if isSatisfied { entry.request = nil }
             if isSatisfied, outcome == .equal { entry.suspicion = nil }
             if entry.request?.isRecurring == true { entry.request?.notBefore = entry.backoffEnd }
@@ -183,5 +185,5 @@ package struct TableCheckLedger: Sendable {
 
 extension TableCheckLedger.Entry {
     /// The number of differing rows at the last check, or nil if that check found no difference.
-    var differingRows: Int64? { if case .differs(let rows, _) = outcome { rows } else { nil } }
+    var differingRows: Int64? { if case .differs(let rows, _, _) = outcome { rows } else { nil } }
 }

@@ -52,16 +52,17 @@ extension TableCheckLedger {
         switch entry.outcome {
         case .equal where entry.request == nil: state = .verified
         case .equal, nil: detail = "The setting verification.mode is off."
-        case .differs(let rows, let mayHaveExpired):
-            state = .differs
-            if mayHaveExpired {
+        case .differs(let rows, let mayHaveExpired, let repairObstacle):
+            (state, detail) = (.differs, repairObstacle)
+            if mayHaveExpired, detail == nil {
                 detail =
                     "Kafka has deleted the topic's oldest records, which may explain the differences."
             }
             guard !mayHaveExpired || entry.suspicion != nil else { break }
             warning =
                 "The table \(table) differs from its topic in \(rows) \(rows == 1 ? "row" : "rows").\(event) "
-                + "Run martlet connect verify with --repair, or set verification.mode=repair."
+                + (repairObstacle
+                    ?? "Run martlet connect verify with --repair, or set verification.mode=repair.")
         case .unverifiable(let cause), .failed(let cause), .exempt(let cause): detail = cause
         }
         if runsChecks, entry.request != nil, entry.failures < failuresMax {

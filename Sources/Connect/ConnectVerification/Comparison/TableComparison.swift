@@ -8,10 +8,13 @@ package final class TableComparison {
     /// A key whose row certainly differs from the key's state in the topic.
     package struct DifferingKey {
         package let group: Int
+        /// The number of the table's rows with this key, and the payload of such a row. The number exceeds 1 only for
+        /// identical rows of a table without a key.
+        package let inTable: (count: Int64, payload: [UInt8])
+        /// The number of the topic's rows with this key. If the number exceeds the table's number, the payload belongs
+        /// to the latest record that wrote such a row.
+        package let inTopic: (count: Int64, payload: [UInt8])
         package let key: RowKey
-        package let isInTable: Bool
-        /// The payload of the table's row, or the payload of the key's latest record if the table has no such row.
-        package let payload: [UInt8]
     }
 
     private struct Group {
@@ -20,13 +23,15 @@ package final class TableComparison {
         var columnNames: [String] = []
         var columnNumbers: [String: Int] = [:]
         var truncations = TruncateEvents()
+        var isKeyless = false
     }
 
     private struct KeyState {
         var history: KeyHistory
-        let isInTable: Bool
-        var payload: [UInt8]
-        var isDuplicate = false
+        /// The number of the table's rows with this key. For a group without keys, also the state of the topic.
+        var copies = KeylessRowHistory()
+        var rowPayload: [UInt8] = []
+        var recordPayload: [UInt8] = []
     }
 
     /// The error that is thrown if the keys of one range need more memory than the limit allows.
@@ -74,6 +79,9 @@ package final class TableComparison {
         }
         return number
     }
+
+    /// Declares that the keys of a group are digests of whole rows. The comparison then counts the copies of each row.
+    package func declareKeyless(_ group: Int) { groups[group].isKeyless = true }
 
     package func add(_ row: DigestedRow, to group: Int, payload: [UInt8] = []) throws {
         groups[group].result.rowCount += 1
@@ -130,14 +138,9 @@ package final class TableComparison {
                     let keys = try replayKeys(inRange: range) {
                         $0.hashValue.magnitude / UInt(store.rangeCount) % divisor == remainder
                     }
-                    for (key, state) in keys where !results[key.group].isAbandoned {
-                        guard addFindings(of: state, key: key, to: &results[key.group]) else {
-                            continue
-                        }
-                        try onDifference(
-                            DifferingKey(
-                                group: key.group, key: key.key, isInTable: state.isInTable,
-                                payload: state.payload))
+                    for (key, state) in keys where isComparable(key.group) {
+                        try addFindings(of: state, key: key, to: &results[key.group])
+                            .map(onDifference)
                     }
                 } catch is RangeTooLarge {
                     parts += (0..<4).map { (divisor * 4, remainder + divisor * $0) }
@@ -145,6 +148,13 @@ package final class TableComparison {
             }
         }
         return results
+    }
+
+    /// Returns false if the findings for the keys of a group would be unreliable. In a group without keys, a skipped
+    /// row or record may be a copy of any row.
+    private func isComparable(_ group: Int) -> Bool {
+        let result = groups[group].result
+        return !result.isAbandoned && !(groups[group].isKeyless && result.skippedCount > 0)
     }
 
     private func digests(of row: DigestedRow, in group: Int) throws -> [ValueDigest] {
@@ -177,49 +187,68 @@ package final class TableComparison {
             let isInTable = version.origin == .table
             let history = KeyHistory(row: isInTable ? version.columns : nil, direction: direction)
             keys[version.key] = KeyState(
-                history: history, isInTable: isInTable, payload: version.payload)
+                history: history, rowPayload: isInTable ? version.payload : [])
             bytes += Self.keyOverheadBytes + version.key.key.bytes.count + version.payload.count
             bytes += 16 * groups[version.key.group].columnNames.count
             if bytes > limits.comparisonBytes, keys.count > 1 { throw RangeTooLarge() }
         }
         try store.forEachVersion(inRange: range) { version in
             guard version.origin == .table, isSelected(version.key) else { return }
-            guard keys[version.key] != nil else { return try insert(version) }
-            keys[version.key]?.isDuplicate = true
+            if keys[version.key] == nil { try insert(version) }
+            keys[version.key]?.copies.copiesInTable += 1
         }
         try store.forEachVersion(inRange: range) { version in
             guard case .topic(let record) = version.origin, isSelected(version.key) else { return }
             if keys[version.key] == nil { try insert(version) }
+            let group = version.key.group
+            let truncations = groups[group].truncations
+            guard !groups[group].isKeyless else {
+                let isAddition = version.columns != nil
+                keys[version.key]?.copies.apply(
+                    isAddition ? 1 : -1, from: record, truncations: truncations)
+                if isAddition { keys[version.key]?.recordPayload = version.payload }
+                return
+            }
             keys[version.key]?.history.apply(
-                version.columns, from: record, truncations: groups[version.key.group].truncations)
-            if !version.payload.isEmpty, let state = keys[version.key], !state.isInTable,
-                state.history.latestRecord == record
+                version.columns, from: record, truncations: truncations)
+            if !version.payload.isEmpty, let state = keys[version.key],
+                state.copies.copiesInTable == 0, state.history.latestRecord == record
             {
-                keys[version.key]?.payload = version.payload
+                keys[version.key]?.recordPayload = version.payload
             }
         }
         return keys
     }
 
-    /// Adds the finding for a key to `result`. Returns true if a record can make the topic agree with the table.
+    /// Adds the finding for a key to `result`. Returns the difference if records can make the topic equal to the table.
     private func addFindings(
         of state: KeyState, key: RowVersion.QualifiedKey, to result: inout TableComparisonResult
-    ) -> Bool {
-        guard !state.isDuplicate else {
+    ) -> DifferingKey? {
+        let (isKeyless, truncations) = (groups[key.group].isKeyless, groups[key.group].truncations)
+        let rowsInTable = state.copies.copiesInTable
+        guard isKeyless || rowsInTable <= 1 else {
             result.add(.duplicateKey, key: key.key)
-            return false
+            return nil
         }
-        let verdict = state.history.verdict(truncations: groups[key.group].truncations)
+        let verdict =
+            isKeyless
+            ? state.copies.verdict(truncations: truncations)
+            : state.history.verdict(truncations: truncations)
+        let rowsInTopic = isKeyless ? state.copies.copiesInTopic : verdict == .onlyInTable ? 0 : 1
         switch verdict {
-        case .equal: break
-        case .undecided: result.add(.undecided, key: key.key)
-        case .onlyInTopic: result.add(.onlyInTopic, key: key.key)
-        case .onlyInTable: result.add(.onlyInTable, key: key.key)
+        case .equal: return nil
+        case .undecided:
+            result.add(.undecided, key: key.key)
+            return nil
+        case .onlyInTopic: result.add(.onlyInTopic, key: key.key, count: rowsInTopic - rowsInTable)
+        case .onlyInTable: result.add(.onlyInTable, key: key.key, count: rowsInTable - rowsInTopic)
         case .different(let columns):
             result.add(
                 .different, key: key.key, columns: columns.map { groups[key.group].columnNames[$0] }
             )
         }
-        return verdict != .equal && verdict != .undecided
+        return DifferingKey(
+            group: key.group, inTable: (rowsInTable, state.rowPayload),
+            inTopic: (rowsInTopic, state.recordPayload), key: key.key)
     }
 }

@@ -36,6 +36,8 @@ package struct TableComparisonResult {
 
     /// The number of keys that certainly differ.
     package var differingCount: Int64 { counts.values.reduce(0, +) - (counts[.undecided] ?? 0) }
+    package var hasUndecidedKeys: Bool { counts[.undecided] != nil }
+    package var hasDuplicateKeys: Bool { counts[.duplicateKey] != nil }
     /// True if the topic lacks rows, and differs in no other way.
     package var onlyLacksRows: Bool { counts[.onlyInTable] == differingCount }
 
@@ -47,8 +49,8 @@ package struct TableComparisonResult {
         return hasFindings || skipCause != nil ? .incomplete : .equal
     }
 
-    mutating func add(_ finding: Finding, key: RowKey, columns: [String] = []) {
-        counts[finding, default: 0] += 1
+    mutating func add(_ finding: Finding, key: RowKey, columns: [String] = [], count: Int64 = 1) {
+        counts[finding, default: 0] += count
         let index = examples.firstIndex { key < $0.key } ?? examples.count
         examples.insert(Example(key: key, finding: finding, columns: columns), at: index)
         if examples.count > Self.examplesMax { examples.removeLast() }

@@ -6,22 +6,39 @@ internal import ConnectVerification
 internal import Model
 private import Synchronization
 
+/// The records with which a repair writes or deletes one row.
+struct Correction {
+    var records: [ProducerRecord]
+    /// For a table without a key, the hash by which the task recognizes the live changes of the row. The hash is nil if
+    /// the table no longer has the row, because deleting a surplus copy is correct in any order with the live changes.
+    var rowHash: Int?
+}
+
 /// The state that a running capture task shares with the threads that verify and repair its topics (decision 0375).
 ///
 /// A repair gives its records to the task, which writes them after one of its own batches. The task omits the records
 /// of each key for which the task has written a live change since the repair began, because that change is newer.
 final class VerifiedTask: Sendable {
+    struct RepairSummary {
+        /// The number of written corrections for each topic.
+        var counts: [Identifier: Int64] = [:]
+        /// True if the task has omitted a correction because of a live change.
+        var hasOmissions = false
+    }
+
     private struct Repair {
         let topics: Set<Identifier>
+        /// The encoded keys of the live changes since the repair began. For a change without a key, the filter has the
+        /// hashes of the old and the new row.
         var changedKeys = KeyFilter()
-        /// The topics that have received a record without a key, such as a truncate event, which affects all keys.
-        var truncatedTopics: Set<Identifier> = []
-        /// The records that the task has not taken yet. Each element has the records of one key.
-        var queue: [[ProducerRecord]] = []
+        /// True if the task has polled a truncate event since the repair began. That event may affect any row.
+        var hasSeenTruncateEvent = false
+        /// The corrections that the task has not taken yet.
+        var queue: [Correction] = []
         var queuedBytes = 0
         /// True if the task has taken records that Kafka has not acknowledged or committed yet.
         var isUnconfirmed = false
-        var writtenKeys: [Identifier: Int64] = [:]
+        var summary = RepairSummary()
     }
 
     private struct EncodedKey: Hashable {
@@ -50,23 +67,25 @@ final class VerifiedTask: Sendable {
         }
     }
 
-    /// Queues the records that correct one key. Returns false if the queue is full.
-    func enqueue(_ records: [ProducerRecord]) -> Bool {
-        let bytes = records.reduce(0) { $0 + ($1.key?.count ?? 0) + ($1.value?.count ?? 0) }
+    /// Queues a correction. Returns false if the queue is full.
+    func enqueue(_ correction: Correction) -> Bool {
+        let bytes = correction.records.reduce(0) {
+            $0 + ($1.key?.count ?? 0) + ($1.value?.count ?? 0)
+        }
         return repair.withLock { repair in
             guard let count = repair?.queue.count, count < Self.queuedKeysMax,
                 repair?.queuedBytes ?? 0 < Self.queuedBytesMax
             else { return false }
-            repair?.queue.append(records)
+            repair?.queue.append(correction)
             repair?.queuedBytes += bytes
             return true
         }
     }
 
-    /// The number of corrected keys in each topic, or nil while Kafka does not have all queued records.
-    var repairedKeyCounts: [Identifier: Int64]? {
+    /// The summary of the running repair, or nil while Kafka does not have all queued records.
+    var repairSummary: RepairSummary? {
         repair.withLock {
-            $0.flatMap { $0.queue.isEmpty && !$0.isUnconfirmed ? $0.writtenKeys : nil }
+            $0.flatMap { $0.queue.isEmpty && !$0.isUnconfirmed ? $0.summary : nil }
         }
     }
 
@@ -79,21 +98,37 @@ final class VerifiedTask: Sendable {
 
     /// Records the keys of a batch that the task is about to write, and returns the repair records that follow the
     /// batch.
-    func repairRecords(after batch: [ProducerRecord]) -> [ProducerRecord] {
+    ///
+    /// - Parameter events: The records of the batch before the transforms and the converters.
+    func repairRecords(after batch: [ProducerRecord], events: ArraySlice<SourceRecord>)
+        -> [ProducerRecord]
+    {
         repair.withLock { stored in
             guard var repair = stored.take() else { return [] }
             defer { stored = repair }
-            for record in batch where repair.topics.contains(record.topic) {
-                if record.key == nil { repair.truncatedTopics.insert(record.topic) }
+            for record in batch where record.key != nil && repair.topics.contains(record.topic) {
                 repair.changedKeys.insert(EncodedKey(topic: record.topic, bytes: record.key))
             }
+            for event in events.compactMap(\.record) {
+                if ChangeEventContents.isTruncateEvent(event) { repair.hasSeenTruncateEvent = true }
+                for hash in ChangeEventContents.keylessRowHashes(of: event) {
+                    repair.changedKeys.insert(hash)
+                }
+            }
             var result: [ProducerRecord] = []
-            for records in exchange(&repair.queue, with: []) {
-                guard let first = records.first, !repair.truncatedTopics.contains(first.topic),
-                    !repair.changedKeys.mayContain(EncodedKey(topic: first.topic, bytes: first.key))
-                else { continue }
-                result += records
-                repair.writtenKeys[first.topic, default: 0] += 1
+            for correction in exchange(&repair.queue, with: []) {
+                let first = correction.records[0]
+                let hasChanged =
+                    first.key == nil
+                    ? correction.rowHash.map { repair.changedKeys.mayContain($0) } ?? false
+                    : repair.changedKeys.mayContain(
+                        EncodedKey(topic: first.topic, bytes: first.key))
+                guard !hasChanged, !repair.hasSeenTruncateEvent else {
+                    repair.summary.hasOmissions = true
+                    continue
+                }
+                result += correction.records
+                repair.summary.counts[first.topic, default: 0] += 1
                 repair.isUnconfirmed = true
             }
             repair.queuedBytes = 0

@@ -311,7 +311,8 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             batch.append(encoded)
             bytes += (encoded.key?.count ?? 0) + (encoded.value?.count ?? 0)
         }
-        for record in verified?.task.repairRecords(after: batch) ?? [] {
+        let repairs = verified?.task.repairRecords(after: batch, events: records.prefix(count))
+        for record in repairs ?? [] {
             if record.topic != lastTopic { try prepareTopic(topic: record.topic) }
             batch.append(record)
         }

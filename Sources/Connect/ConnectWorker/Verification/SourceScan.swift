@@ -18,9 +18,12 @@ final class SourceScan {
     private(set) var groups: [String: Int] = [:]
     /// The groups in which the scan has skipped a table row. The key of a skipped row appears to be only in the topic.
     private(set) var groupsWithSkippedRows: Set<Int> = []
+    /// The columns that identify a row, for each group whose tables have no key (decision 0415).
+    private(set) var keylessColumns: [Int: Set<String>] = [:]
 
     private let session: VerificationSession
     private let reader: any CapturedTableReader
+    private let router: TableRouter
     /// The keys that a repair compares, or nil to compare all keys. For a repair, the comparison also keeps the encoded
     /// records as payloads.
     private let repairedKeys: KeyFilter?
@@ -28,10 +31,10 @@ final class SourceScan {
     private var positions: [TopicPartition: Offset] = [:]
 
     init(
-        _ session: VerificationSession, reader: any CapturedTableReader,
+        _ session: VerificationSession, reader: any CapturedTableReader, router: TableRouter,
         repairing keys: KeyFilter? = nil
     ) {
-        (self.session, self.reader, repairedKeys) = (session, reader, keys)
+        (self.session, self.reader, self.router, repairedKeys) = (session, reader, router, keys)
         session.beginComparison()
     }
 
@@ -40,29 +43,66 @@ final class SourceScan {
         let topics = Set(tables.map(\.topic)).sorted()
         windowStarts = try session.scanner.offsetRanges(of: topics).mapValues(\.upperBound)
         try session.waitUntilStreamIsVisible()
+        let tablesByTopic = Dictionary(grouping: tables, by: \.topic)
         for table in tables {
             let group = try session.comparison.addToGroup(table: table.name, topic: table.topic)
+            if keylessColumns[group] == nil,
+                let columns = Self.keylessColumns(of: tablesByTopic[table.topic] ?? [])
+            {
+                keylessColumns[group] = columns
+                session.comparison.declareKeyless(group)
+            }
             do {
-                _ = try table.sample.get()
-                try readRows(of: table, into: group)
+                if let cause = try incomparabilityCause(of: table, in: group) {
+                    groupsWithSkippedRows.insert(group)
+                    session.comparison.countAsSkipped(0, in: group, because: cause)
+                } else {
+                    try readRows(of: table, into: group)
+                }
             } catch {
                 try session.services.interruption.check()
                 session.comparison.abandon(
                     group, because: "\(error)".masking(session.services.secrets))
             }
         }
+        // The records of a table that is created after this query are in the window, so they cause no difference.
+        for table in try router.newTables(routedTo: Set(topics)) {
+            guard let group = groups[table.topic] else { continue }
+            session.comparison.abandon(
+                group,
+                because:
+                    "The table \(table.name) was created during the verification, and shares the topic \(table.topic). "
+                    + "Repeat the verification.")
+        }
+    }
+
+    /// Returns the columns of all tables of a topic, or nil unless the columns identify the rows of each table.
+    private static func keylessColumns(of tables: [RoutedTable]) -> Set<String>? {
+        var all = Set<String>()
+        for table in tables {
+            guard case .success(.columns(let columns)) = table.identity else { return nil }
+            all.formUnion(columns)
+        }
+        return all
+    }
+
+    /// Returns the reason why the records do not identify the rows of a table. Throws if the table is unreadable.
+    private func incomparabilityCause(of table: RoutedTable, in group: Int) throws -> String? {
+        switch try table.identity.get() {
+        case .key: return nil
+        case .unavailable(let cause): return cause
+        case .columns:
+            guard keylessColumns[group] == nil else { return nil }
+            return
+                "The events of \(table.name) have no key, but the table shares its topic with a table that has a key. "
+                + "Add a primary key, or set message.key.columns."
+        }
     }
 
     private func readRows(of table: RoutedTable, into group: Int) throws {
-        guard table.hasKey else {
-            groupsWithSkippedRows.insert(group)
-            return session.comparison.countAsSkipped(
-                0, in: group,
-                because:
-                    "The events of \(table.name) have no key. Add a primary key, or set message.key.columns."
-            )
-        }
-        var (count, metadataFields) = (Int64(0), Set<String>?.none)
+        var count: Int64 = 0
+        // The new row of an envelope, which is all that a table without a key compares, has no metadata.
+        var metadataFields: Set<String>? = keylessColumns[group] == nil ? nil : []
         var nextProbe = session.services.uptime + Self.lockProbeInterval
         try reader.readRows(of: table.name) { event in
             if count.isMultiple(of: Self.rowsPerProgressReport) {
@@ -75,13 +115,14 @@ final class SourceScan {
             try session.countRead()
             let (row, record, excluded): (DigestedRow, ProducerRecord, Set<String>)
             do throws(ConnectError) {
-                guard let expected = try expectedRow(for: event, in: table.topic) else { return }
+                guard let expected = try expectedRow(for: event, in: table.topic, group: group)
+                else { return }
                 (row, record) = expected
                 excluded =
                     if let metadataFields {
                         metadataFields
                     } else {
-                        try findMetadataFields(in: row, of: event, topic: table.topic)
+                        try findMetadataFields(in: row, of: event, topic: table.topic, group: group)
                     }
                 metadataFields = excluded
             } catch {
@@ -92,7 +133,8 @@ final class SourceScan {
             try session.comparison.add(
                 DigestedRow(
                     key: row.key, columns: row.columns.filter { !excluded.contains($0.name) }),
-                to: group, payload: repairedKeys == nil ? [] : record.payload)
+                to: group,
+                payload: repairedKeys == nil ? [] : Correction(record, for: event).payload)
         }
         groups[table.topic] = group
         // The rows were converted like the events, so the comparison cannot find a value that the conversion loses.
@@ -117,7 +159,8 @@ final class SourceScan {
 
     /// Returns the record of an event and the row that a consumer would decode from it, or nil if a transform drops the
     /// event.
-    private func expectedRow(for event: ConnectRecord, in topic: String) throws(ConnectError)
+    private func expectedRow(for event: ConnectRecord, in topic: String, group: Int)
+        throws(ConnectError)
         -> (row: DigestedRow, record: ProducerRecord)?
     {
         let (encoded, decoded): (ProducerRecord, ConnectRecord)
@@ -135,21 +178,38 @@ final class SourceScan {
                     + "so no topic is a copy of the table of \(event.topic).",
                 remedy: "Select other tables with --table.")
         }
-        guard
-            case .write(let row) = ChangeEventContents.rowEffect(
-                of: decoded, isPlaceholder: reader.isPlaceholder)
-        else {
+        if let columns = keylessColumns[group],
+            ChangeEventContents.columnNames(of: decoded)?.isSubset(of: columns) == false
+        {
+            throw ConnectError(
+                .failed,
+                "The columns of the records for \(topic) have changed during the verification.",
+                remedy: "Repeat the verification.")
+        }
+        guard case .write(let row) = effects(of: decoded, in: group)?.last else {
             throw ConnectError(.data, "The record for this row has a null key or a null value.")
         }
         return (row, encoded)
     }
 
+    /// Returns the effects of a decoded record on the rows of a group, or nil if the record does not identify its row.
+    private func effects(of record: ConnectRecord, in group: Int) -> [RowEffect]? {
+        if let columns = keylessColumns[group] {
+            return ChangeEventContents.keylessEffects(of: record, columns: columns)
+        }
+        return ChangeEventContents.rowEffect(of: record, isPlaceholder: reader.isPlaceholder)
+            .map { [$0] }
+    }
+
     /// Returns the fields of `row` that depend on the metadata of `event`, such as a timestamp that a transform adds.
-    private func findMetadataFields(in row: DigestedRow, of event: ConnectRecord, topic: String)
+    private func findMetadataFields(
+        in row: DigestedRow, of event: ConnectRecord, topic: String, group: Int
+    )
         throws(ConnectError) -> Set<String>
     {
         let other =
-            try expectedRow(for: ChangeEventContents.changingMetadata(of: event), in: topic)?.row
+            try expectedRow(
+                for: ChangeEventContents.changingMetadata(of: event), in: topic, group: group)?.row
             ?? row
         let changed = row.columns.filter { column in !other.columns.contains { $0 == column } }
         guard changed.count < row.columns.count else {
@@ -185,14 +245,13 @@ final class SourceScan {
         do { decoded = try session.decode(record) } catch {
             return try session.countAsSkipped(subject, in: group, after: error.error)
         }
-        guard
-            let effect = ChangeEventContents.rowEffect(
-                of: decoded, isPlaceholder: reader.isPlaceholder)
-        else {
-            return try session.countAsSkipped(
-                subject, in: group, after: ConnectError(.data, "The record has no key."))
+        guard let effects = effects(of: decoded, in: group) else {
+            let cause =
+                keylessColumns[group] == nil
+                ? "The record has no key."
+                : "The table has no key, but the record has a key or lacks the old or the new row."
+            return try session.countAsSkipped(subject, in: group, after: ConnectError(.data, cause))
         }
-        if let key = effect.key, repairedKeys?.mayContain(key) == false { return }
         let origin = session.scanner.origin(
             of: record.partition, offset: record.offset.rawValue,
             timestamp: record.timestamp.rawValue,
@@ -200,7 +259,11 @@ final class SourceScan {
         let copy = ProducerRecord(
             topic: record.partition.topic, partition: record.partition.partition, key: record.key,
             value: record.value, headers: record.headers)
-        try session.comparison.add(
-            effect, from: origin, to: group, payload: repairedKeys == nil ? [] : copy.payload)
+        for effect in effects {
+            if let key = effect.key, repairedKeys?.mayContain(key) == false { continue }
+            try session.comparison.add(
+                effect, from: origin, to: group,
+                payload: repairedKeys == nil ? [] : Correction(records: [copy]).payload)
+        }
     }
 }

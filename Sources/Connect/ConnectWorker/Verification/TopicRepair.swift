@@ -15,53 +15,105 @@ struct TopicRepair {
         let connectorName: String?
     }
 
-    private let session: VerificationSession
-    private let reader: any CapturedTableReader
-    private let task: VerifiedTask
-
-    init(_ session: VerificationSession, reader: any CapturedTableReader, task: VerifiedTask) {
-        (self.session, self.reader, self.task) = (session, reader, task)
+    struct Outcome {
+        /// The number of corrected rows in each topic.
+        var counts: [String: Int64] = [:]
+        /// The reason why the repair cannot remove all differences from a topic, by topic.
+        var obstacles: [String: String] = [:]
+        /// True if concurrent changes have prevented some corrections, so that another repair may succeed.
+        var isUnfinished = false
     }
 
-    /// Returns the number of corrected keys in each topic, once Kafka has the records.
-    ///
-    /// - Parameter tablesWithKnownTopics: The captured tables that are either among `tables` or have other topics.
-    func run(_ tables: [RoutedTable], keys: KeyFilter, tablesWithKnownTopics: Set<String>) throws
-        -> [String:
-        Int64]
-    {
+    /// The reason why a repair cannot delete a row from a topic.
+    private struct Obstacle: Error {
+        let cause: String
+    }
+
+    private let session: VerificationSession
+    private let reader: any CapturedTableReader
+    private let router: TableRouter
+    private let task: VerifiedTask
+
+    init(
+        _ session: VerificationSession, reader: any CapturedTableReader, router: TableRouter,
+        task: VerifiedTask
+    ) {
+        (self.session, self.reader, self.router, self.task) = (session, reader, router, task)
+    }
+
+    /// Repairs the topics of `tables`, and returns when Kafka has the records.
+    func run(_ tables: [RoutedTable], keys: KeyFilter) throws -> Outcome {
+        guard !tables.isEmpty else { return Outcome() }
         let topics = Set(tables.map { Identifier($0.topic) })
         try session.waitForTask("waiting for another repair") { task.beginRepair(of: topics) }
         defer { task.endRepair() }
-        let scan = SourceScan(session, reader: reader, repairing: keys)
+        let scan = SourceScan(session, reader: reader, router: router, repairing: keys)
         try scan.readTables(tables)
-        // Any other table, such as a partition that was created meanwhile, may share a topic to which a transform
-        // routes records.
-        let areAllTopicsKnown = try tablesWithKnownTopics.isSuperset(
-            of: reader.tables().map(\.name))
         var templates: [Int: DeletionTemplate] = [:]
         for table in tables {
-            // A key may be deleted only if the scan has seen every row of the topic.
-            guard let group = scan.groups[table.topic], !scan.groupsWithSkippedRows.contains(group),
-                areAllTopicsKnown || table.topic == table.description.topic, templates[group] == nil
-            else { continue }
+            guard let group = scan.groups[table.topic], templates[group] == nil else { continue }
             templates[group] = try deletionTemplate(of: table)
         }
         // The scanned rows may be written only after all changes that the scan has seen.
         try session.waitUntilStreamed(by: reader)
         try scan.readNewRecords()
-        _ = try session.compareTablesWithTopics { difference in
-            let record = try ProducerRecord(payload: difference.payload)
-            let records =
-                try difference.isInTable
-                ? [record]
-                : templates[difference.group].map { try deletion(after: record, $0) } ?? []
-            guard !records.isEmpty else { return }
-            try session.waitForTask("writing the corrections") { task.enqueue(records) }
+        var obstacles: [Int: String] = [:]
+        let results = try session.compareTablesWithTopics { difference in
+            guard let template = templates[difference.group] else { return }
+            do { try correct(difference, template: template, scan: scan) } catch let error
+                as Obstacle
+            {
+                obstacles[difference.group] =
+                    "A repair cannot delete the rows that are only in the topic, because \(error.cause)."
+            }
         }
-        try session.waitForTask("writing the corrections") { task.repairedKeyCounts != nil }
-        let counts = (task.repairedKeyCounts ?? [:]).map { ($0.key.text, $0.value) }
-        return Dictionary(uniqueKeysWithValues: counts)
+        try session.waitForTask("writing the corrections") { task.repairSummary != nil }
+        var outcome = Outcome()
+        for (topic, count) in task.repairSummary?.counts ?? [:] {
+            outcome.counts[topic.text] = count
+        }
+        for (group, text) in obstacles { outcome.obstacles[results[group].topics[0]] = text }
+        outcome.isUnfinished =
+            task.repairSummary?.hasOmissions == true || results.contains(where: \.isAbandoned)
+        return outcome
+    }
+
+    /// Gives the task the records that remove one difference.
+    ///
+    /// If the topic has too many copies of a row without a key, this method deletes all copies and then adds the
+    /// table's copies again. The result is then also correct for a consumer that has discarded the duplicates, or that
+    /// applies a delete event to all identical rows.
+    private func correct(
+        _ difference: TableComparison.DifferingKey, template: DeletionTemplate, scan: SourceScan
+    ) throws {
+        let (inTable, inTopic) = (difference.inTable, difference.inTopic)
+        var row = inTable.count > 0 ? try Correction(payload: inTable.payload) : nil
+        guard inTopic.count > inTable.count else {
+            return try enqueue(row, times: max(inTable.count - inTopic.count, 1))
+        }
+        guard !scan.groupsWithSkippedRows.contains(difference.group) else {
+            throw Obstacle(cause: "some rows of the table cannot be compared")
+        }
+        // A tombstone without a key deletes nothing.
+        let isKeyless = scan.keylessColumns[difference.group] != nil
+        guard template.records.contains(where: { !isKeyless || !$0.value.value.isNull }) else {
+            throw Obstacle(cause: "the connector's settings or transforms discard delete events")
+        }
+        let last = try Correction(payload: inTopic.payload).records[0]
+        guard let records = try deletion(after: last, template) else {
+            throw Obstacle(cause: "a connector with another topic.prefix has written these rows")
+        }
+        try enqueue(Correction(records: records, rowHash: row?.rowHash), times: inTopic.count)
+        // Use the partition of the delete events, so that consumers receive the rows after these events.
+        row?.records[0].partition = last.partition
+        try enqueue(row, times: inTable.count)
+    }
+
+    private func enqueue(_ correction: Correction?, times count: Int64) throws {
+        guard let correction else { return }
+        for _ in 0..<count {
+            try session.waitForTask("writing the corrections") { task.enqueue(correction) }
+        }
     }
 
     private func deletionTemplate(of table: RoutedTable) throws -> DeletionTemplate {
@@ -82,15 +134,15 @@ struct TopicRepair {
             records: records, connectorName: ChangeEventContents.connectorName(of: sample))
     }
 
-    /// Returns the records that delete the key of `last`, which is the key's latest record. A key that another
-    /// connector has written to the topic is not deleted.
+    /// Returns the records that delete the key of `last`, which is the key's latest record. Returns nil if another
+    /// connector has written that record.
     private func deletion(after last: ProducerRecord, _ template: DeletionTemplate)
-        throws(ConnectError) -> [ProducerRecord]
+        throws(ConnectError) -> [ProducerRecord]?
     {
         do throws(RecordFailure) {
             let decoded = try session.decode(last)
             let writer = ChangeEventContents.connectorName(of: decoded)
-            guard writer == nil || writer == template.connectorName else { return [] }
+            guard writer == nil || writer == template.connectorName else { return nil }
             return try template.records.map { model throws(RecordFailure) in
                 var record = ConnectRecord(
                     topic: decoded.topic, value: .null, headers: model.headers)
@@ -110,15 +162,23 @@ struct TopicRepair {
     }
 }
 
-/// The form in which a comparison keeps a record for a repair.
-extension ProducerRecord {
+/// The serialization of a correction with one record, which a comparison keeps as the payload of a row or a record.
+extension Correction {
+    /// Creates the correction that writes `record`, which is the encoded form of the snapshot event `event`.
+    init(_ record: ProducerRecord, for event: ConnectRecord) {
+        self.init(records: [record], rowHash: ChangeEventContents.keylessRowHashes(of: event).last)
+    }
+
     var payload: [UInt8] {
+        let record = records[0]
         var writer = ByteWriter()
-        writer.varlong(Int64(partition ?? -1))
-        writer.varlong(timestamp?.rawValue ?? -1)
-        writer.varlong(Int64(headers.count))
-        var fields: [SharedBytes?] = [SharedBytes(utf8: topic.text), key, value]
-        for header in headers { fields += [header.key, header.value] }
+        writer.bool(rowHash != nil)
+        if let rowHash { writer.varlong(Int64(rowHash)) }
+        writer.varlong(Int64(record.partition ?? -1))
+        writer.varlong(record.timestamp?.rawValue ?? -1)
+        writer.varlong(Int64(record.headers.count))
+        var fields = [SharedBytes(utf8: record.topic.text), record.key, record.value]
+        for header in record.headers { fields += [header.key, header.value] }
         for field in fields {
             writer.varlong(Int64(field?.count ?? -1))
             if let field { writer.bytes(field) }
@@ -132,16 +192,18 @@ extension ProducerRecord {
             let count = Int(try reader.varlong())
             return count < 0 ? nil : try reader.bytes(count)
         }
+        let rowHash = try reader.bool() ? Int(reader.varlong()) : nil
         let (partition, time, headerCount) = try (
             reader.varlong(), reader.varlong(), reader.varlong()
         )
-        self.init(
+        var record = ProducerRecord(
             topic: Identifier(try readField()?.utf8 ?? ""),
             partition: partition < 0 ? nil : Int32(partition), key: try readField(),
             value: try readField(), timestamp: time < 0 ? nil : Timestamp(time))
         for _ in 0..<headerCount {
-            headers.append(
+            record.headers.append(
                 RecordHeader(key: try readField() ?? SharedBytes([]), value: try readField()))
         }
+        self.init(records: [record], rowHash: rowHash)
     }
 }

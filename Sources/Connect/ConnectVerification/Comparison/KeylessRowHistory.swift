@@ -1,0 +1,43 @@
+/// The state machine that decides whether a table without a key and its topic have the same number of copies of one row
+/// (decision 0415). An insert event adds a copy, a delete event removes a copy, and an update event does both.
+struct KeylessRowHistory {
+    var copiesInTable: Int64 = 0
+
+    /// The number of copies before the window, for a consumer that ignores the deletion of a row that it does not have.
+    private var copiesInOffsetOrder: Int64 = 0
+    /// The additions minus the removals before the window. Unlike `copiesInOffsetOrder`, this sum does not depend on
+    /// the order of the records, which is unknown for the records of different partitions.
+    private var sum: Int64 = 0
+    private var firstPartition: Int?
+    private var isInSeveralPartitions = false
+    /// The additions minus the removals in the window, or nil if the window has no record for the row.
+    private var changeInWindow: Int64?
+
+    /// The number of copies that the topic had at the start of the window.
+    var copiesInTopic: Int64 { isInSeveralPartitions ? max(sum, 0) : copiesInOffsetOrder }
+
+    /// Applies a record that adds a copy (`change` is 1) or removes a copy (`change` is -1).
+    mutating func apply(
+        _ change: Int64, from record: TopicRecordOrigin, truncations: TruncateEvents
+    ) {
+        if let truncate = truncations.latest, record.precedes(truncate) { return }
+        guard !record.isInWindow else { return changeInWindow = (changeInWindow ?? 0) + change }
+        firstPartition = firstPartition ?? record.partition
+        if firstPartition != record.partition { isInSeveralPartitions = true }
+        sum += change
+        copiesInOffsetOrder = max(copiesInOffsetOrder + change, 0)
+    }
+
+    func verdict(truncations: TruncateEvents) -> KeyHistory.Verdict {
+        if truncations.isInWindow, copiesInTable == 0 { return .equal }
+        if let changeInWindow {
+            // The scan may have read the table before or after the change. For a row with several copies, the change
+            // could therefore hide a missing or an additional copy.
+            let counts = [copiesInTable, copiesInTopic, copiesInTopic + changeInWindow]
+            return counts.allSatisfy { $0 == 0 || $0 == 1 } ? .equal : .undecided
+        }
+        if copiesInTable == copiesInTopic { return .equal }
+        if truncations.isInWindow { return .undecided }
+        return copiesInTable > copiesInTopic ? .onlyInTable : .onlyInTopic
+    }
+}

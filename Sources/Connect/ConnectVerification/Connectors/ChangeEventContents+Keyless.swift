@@ -1,0 +1,61 @@
+package import ConnectAPI
+
+/// The interpretation of the events of a table without a key (decision 0415). The values of all columns identify a row
+/// of such a table, so the events must have Debezium's envelope with the complete old row.
+extension ChangeEventContents {
+    /// Returns the names of the columns in an event's new row, or nil if the event has no new row.
+    package static func columnNames(of event: ConnectRecord) -> Set<String>? {
+        field("after", of: event).namedFields.map { Set($0.map(\.name)) }
+    }
+
+    /// Returns the rows that a record removes and adds, in that order. Returns nil if the record has a key, is not a
+    /// change event, or lacks a row that its operation needs.
+    ///
+    /// - Parameter columns: The table's current columns. Older records may have columns that were dropped later.
+    package static func keylessEffects(of record: ConnectRecord, columns: Set<String>)
+        -> [RowEffect]?
+    {
+        guard record.key.value.isNull else { return nil }
+        guard !record.value.value.isNull else { return [] }
+        let removal = identity(ofRow: "before", in: record, columns: columns).map(RowEffect.delete)
+        let addition = identity(ofRow: "after", in: record, columns: columns).map {
+            RowEffect.write(DigestedRow(key: $0, columns: []))
+        }
+        switch (field("op", of: record).string, removal, addition) {
+        case ("c", _, let addition?), ("r", _, let addition?): return [addition]
+        case ("u", let removal?, let addition?): return [removal, addition]
+        case ("d", let removal?, _): return [removal]
+        case ("t", _, _): return [.truncate]
+        default: return nil
+        }
+    }
+
+    /// Returns a hash of the old row and of the new row of an event without a key, as far as the event has these rows.
+    /// The hashes are valid only within one process.
+    package static func keylessRowHashes(of event: ConnectRecord) -> [Int] {
+        guard event.key.value.isNull else { return [] }
+        return ["before", "after"].compactMap {
+            identity(ofRow: $0, in: event, columns: nil)?.hashValue
+        }
+    }
+
+    package static func isTruncateEvent(_ event: ConnectRecord) -> Bool {
+        event.key.value.isNull && field("op", of: event) == .string("t")
+    }
+
+    /// Returns a digest of a row's values in the form of a key. The digest omits null values, so that adding a column
+    /// without a default does not change it. A report shows the digest, because a report must not reveal the values.
+    private static func identity(ofRow name: String, in event: ConnectRecord, columns: Set<String>?)
+        -> RowKey?
+    {
+        guard let fields = field(name, of: event).namedFields else { return nil }
+        let entries = fields.filter { !$0.value.isNull && columns?.contains($0.name) != false }
+            .map { MapEntry(key: .string($0.name), value: $0.value) }
+        let digest = String(ValueDigest(.map(entries)).rawValue, radix: 16)
+        return RowKey(bytes: Array("The row with the digest \(digest)".utf8))
+    }
+
+    private static func field(_ name: String, of event: ConnectRecord) -> Value {
+        event.value.value.namedFields?.first { $0.name == name }?.value ?? .null
+    }
+}
