@@ -6,11 +6,13 @@ the topic. MARTLET_HISTORIES=1-300 selects the seeds. The histories of a batch s
 seed is reproduced by playing its whole batch.
 """
 
+import collections
 import copy
 import json
 import os
 import pathlib
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -21,8 +23,9 @@ from support.connect.change_capture import ChangeCaptureTestCase, ExactlyOnceClu
 from support.connect.databases import MariaDB, MySQL, PostgreSQL, eventually, needs_mysql
 from support.connect.histories import BinlogHistory, PostgreSQLHistory
 
-BATCH_SIZE, ROUNDS = 5, 8
 FIRST, LAST = map(int, os.environ.get("MARTLET_HISTORIES", "1-10").split("-"))
+# Starting a connector and restarting the servers cost more than a history, so a long run uses larger batches.
+BATCH_SIZE, ROUNDS = 5 if LAST <= 10 else 25, 8
 FLATTENED = {
     "transforms": "flat",
     "transforms_flat_type": "io.debezium.transforms.ExtractNewRecordState",
@@ -35,6 +38,10 @@ WITH_SCHEMAS = {"key_converter_schemas_enable": "true", "value_converter_schemas
 def payload(data):
     document = data and json.loads(data)
     return document["payload"] if document and "payload" in document else document
+
+
+def text(value):
+    return "NULL" if value is None else str(value)
 
 
 class Histories:
@@ -55,33 +62,77 @@ class Histories:
         repairs_itself = batch % 2 == 1
         connection = self.prepare(seeds)
         self.sql("".join(history.setup() for history in self.histories))
-        schemas = "|".join(history.schema for history in self.histories)
+        first, schemas = self.histories[0], "|".join(history.schema for history in self.histories)
+        signals = "CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32), data varchar(2048))"
+        self.sql(first.script([signals, *first.publish("signals")]))
+        self.keyed_tables = rf"({schemas})[.](items|parts|children|late[0-9]+)"
+        record_format = self.random.choice([{}, {"skipped_operations": "none"}, FLATTENED, WITH_SCHEMAS])
+        # A flattened update does not identify the old row of a table without a key, so such a table cannot be replayed.
+        self.captures_notes = record_format is not FLATTENED
         settings = {
-            "table_include_list": rf"({schemas})\.(items|parts|children|late\d+)",
+            "table_include_list": self.keyed_tables + f",({schemas})[.]notes" * self.captures_notes,
+            "signal_data_collection": f"{first.schema}.signals",
+            "incremental_snapshot_chunk_size": 7,
+            "binary_handling_mode": "hex",
+            "decimal_handling_mode": "string",
             "snapshot_mode": "when_needed",
             "verification_mode": "repair" if repairs_itself else "report",
             "value_converter_replace_null_with_default": "false",
             "max_batch_size": self.random.choice([7, 2048]),
-            **self.random.choice([{}, {"skipped_operations": "none"}, FLATTENED, WITH_SCHEMAS]),
+            **record_format,
         }
         self.configure(connection, settings)
+        log_start = len(self.worker.log())
         self.start()
         self.wait_until_status_is_correct()
 
         faults = [self.kill_worker, self.kill_database, self.fail_over, self.lose_transactions, self.stop_connector]
         schedule = dict(zip(self.random.sample(range(ROUNDS), 2), self.random.sample(faults, 2), strict=True))
+        snapshot_round = self.random.randrange(2 * ROUNDS)
         for number in range(ROUNDS):
+            if number == snapshot_round:
+                self.request_incremental_snapshot()
             schedule.get(number, self.write)()
-        differences = self.wait_until_status_is_correct(allows_differences=not repairs_itself)
-        print(f"seeds {seeds[0]}-{seeds[-1]}: {[fault.__name__ for fault in schedule.values()]}, {differences} differ")
+        differing = self.wait_until_status_is_correct(allows_differences=not repairs_itself)
         if not repairs_itself:
             self.repair_during_writes()
             self.wait_until_status_is_correct()
+        found = self.check_log(self.worker.log()[log_start:], differing)
+        names = ", ".join(fault.__name__ for fault in schedule.values())
+        print(f"seeds {seeds[0]}-{seeds[-1]} ({names}): the checks found differences in {len(found)} tables")
+        if batch == 0:
+            self.assert_oracle_finds_unnoticed_changes()
+
+    def check_log(self, log, differing):
+        """Checks the events that the status shows only briefly, and returns the tables in which a check has found
+        differences. `differing` has tables that are known to have differed."""
+        # The worker restarts a failed task, so the status can miss a failure.
+        self.assertEqual(re.findall(".*taskFailed.*", log), [])
+        found = set(re.findall(r"tableChecked .*tables=(\S+) outcome=different", log))
+        self.assertLessEqual(differing, found)
+        harmless = {history.schema for history in self.histories if history.is_harmless}
+        for schema, table in (name.split(".") for name in found if not self.has_lost_transactions):
+            # Events that are delivered twice add copies of the rows of a table without a key.
+            if table != "notes" or not self.has_replayed_events:
+                self.assertNotIn(schema, harmless, f"a check has found differences in {schema}.{table}")
+        return found
+
+    def assert_oracle_finds_unnoticed_changes(self):
+        """Shows that the oracle can fail. The oracle must report the changes that a stopped connector has not seen."""
+        self.worker.request("PUT", f"/connectors/{self.name}/stop")
+        eventually(lambda: not json.loads(self.status())["tasks"], "the task to stop")
+        expected = {}
         for history in self.histories:
-            if history.is_harmless and not self.has_lost_transactions:
-                self.assertNotRegex(
-                    self.worker.log(), rf"tableChecked .*tables={history.schema}\.\S+ outcome=different"
-                )
+            statements = [*history.upsert("items"), *history.insert_notes() * history.writes_notes]
+            self.sql(history.script(statements))
+            expected[f"{history.schema}.items"] = True
+            if history.writes_notes and self.captures_notes:
+                expected[f"{history.schema}.notes"] = True
+        self.assertEqual({table: True for table, rows in self.differences().items() if rows}, expected)
+
+    def request_incremental_snapshot(self):
+        data = json.dumps({"data-collections": [self.keyed_tables]})
+        self.sql(self.histories[0].script([f"INSERT INTO signals VALUES ('1', 'execute-snapshot', '{data}')"]))
 
     def write(self, only_writes=False):
         self.sql("".join(history.step(only_writes) for history in self.histories))
@@ -94,7 +145,10 @@ class Histories:
             for _ in range(4):
                 self.write(only_writes=True)
             report = command.communicate(timeout=600)[0]
-        self.assertIn("The tables and the topics are equal.", report)
+        # If the writes have prevented a decision or a correction, a repetition without writes must succeed.
+        if "The tables and the topics are equal." not in report:
+            self.assertRegex(report, r"changed during the verification|[.]notes:")
+            self.assertEqual(self.verify("--repair")["outcome"], "equal", report)
 
     def kill_worker(self):
         self.write()
@@ -136,7 +190,7 @@ class Histories:
         self.promote()
 
     def wait_until_status_is_correct(self, allows_differences=False):
-        """Waits until the status agrees with the oracle, and returns the number of tables that differ."""
+        """Waits until the status agrees with the oracle, and returns the names of the tables that differ."""
         mismatches = {}
 
         def compare():
@@ -152,34 +206,51 @@ class Histories:
                     mismatches[table] = (shown.get(table), keys)
             if mismatches:
                 time.sleep(1)
-            return not mismatches and [sum(map(bool, differences.values()))]
+            return not mismatches and [{table for table, keys in differences.items() if keys}]
 
         try:
-            return self.worker.wait(self.name, compare, "a correct status", timeout=90)[0]
+            return self.worker.wait(self.name, compare, "a correct status", timeout=60 + 10 * BATCH_SIZE)[0]
         except AssertionError as error:
             raise AssertionError(f"{mismatches}\n{self.status()}\n{error}") from None
 
     def differences(self):
-        """Returns, for each table, the rows of the table and of the topic for each key that differs."""
-        tables = {
-            f"{history.schema}.{table}": (history.keys[table], columns)
-            for history in self.histories
-            for table, columns in history.columns.items()
-        }
-        queries = "".join(
-            f"SELECT '{name}', {', '.join(columns)}, 0 FROM {name};" for name, (_, columns) in tables.items()
-        )
+        """Returns, for each table, a collection with one element for each row that differs from the topic."""
+        tables, queries = {}, ""
+        for history in self.histories:
+            notes = {"notes": ["version", "note"]} if history.writes_notes and self.captures_notes else {}
+            for table, columns in (history.columns | notes).items():
+                name = f"{history.schema}.{table}"
+                tables[name] = (history.keys.get(table), columns)
+                expressions = ", ".join(history.expression(table, column) for column in columns)
+                queries += f"SELECT '{name}', {expressions}, 0 FROM {name};"
         rows, result = self.sql(queries), {}
         for name, (key, columns) in tables.items():
             in_table = [dict(zip(columns, row[1:-1], strict=True)) for row in rows if row[0] == name]
+            if not key:
+                expected = collections.Counter(tuple(row.values()) for row in in_table)
+                actual = self.replay_without_key(f"{self.name}.{name}", columns)
+                result[name] = list(((expected - actual) + (actual - expected)).elements())
+                continue
             expected = {tuple(row[column] for column in key): row for row in in_table}
             actual = {
-                identity: {column: "NULL" if row.get(column) is None else str(row[column]) for column in columns}
+                identity: {column: text(row.get(column)) for column in columns}
                 for identity, row in self.replay(f"{self.name}.{name}", key).items()
             }
             pairs = {each: (expected.get(each), actual.get(each)) for each in expected.keys() | actual.keys()}
             result[name] = {each: pair for each, pair in pairs.items() if pair[0] != pair[1]}
         return result
+
+    def replay_without_key(self, topic, columns):
+        """Returns the number of copies of each row that the topic of a table without a key describes."""
+        rows = collections.Counter()
+        for event in filter(None, (payload(record.value()) for record in self.reader.read(topic))):
+            if event["op"] == "t":
+                rows.clear()
+            if event["before"]:
+                rows -= collections.Counter([tuple(text(event["before"][column]) for column in columns)])
+            if event["after"]:
+                rows[tuple(text(event["after"][column]) for column in columns)] += 1
+        return rows
 
     def replay(self, topic, key_columns):
         """Returns the rows that a topic describes, and checks that no event takes a row back to an older version."""

@@ -9,17 +9,24 @@ import random
 TEXT_KEYS = ["a", "A", "á", "a ", "ß", "ss", "😀", "😁", "é", "e\u0301", "o''b", "0", "00", "Z", "ı", "i"]
 LONG_KEYS = ["x" * 600 + f"{number:02}" for number in range(16)]
 NUMBER_KEYS = [*range(12), -1, -(2**63), 2**63 - 1, 2**53 + 1]
+BINARY_KEYS = ["", "00", "0000", "20", "2000", "27", "5c", "61", "41", "7f", "80", "c3", "c3a9", "ff", "ff00", "ffff"]
+DECIMAL_KEYS = [f"{sign}{whole}.0000{last}" for sign in "-+" for whole in (0, 1, 10**24) for last in (1, 2)]
+DATE_KEYS = [f"{year}-{day}" for year in (1000, 1582, 1969, 1970, 9999) for day in ("01-01", "10-10", "12-31")]
 PARTITIONS = {"p0": (0, 10), "p1": (10, 20), "p2": (20, 30)}
 COMMON = "version int NOT NULL, note varchar(40)"
 
 
 class History:
-    """The base class of the generators. `columns` has the captured tables, and `keys` has their key columns."""
+    """The base class of the generators.
+
+    `columns` has the captured tables that have a key, and `keys` has their key columns. Half of the histories also
+    write to the table `notes`, which has no key and contains identical rows.
+    """
 
     def __init__(self, seed):
         self.seed, self.schema, self.random = seed, f"h{seed}", random.Random(seed)
         self.is_harmless = seed % 3 == 0
-        self.counter = 0
+        self.counter, self.writes_notes = 0, self.random.random() < 0.5
         text_type = self.random.choice(self.TEXT_TYPES)
         self.key_definition, key, self.item_keys = self.random.choice(
             [
@@ -27,11 +34,19 @@ class History:
                 (f"id {text_type}", ["id"], [(f"'{text}'",) for text in TEXT_KEYS]),
                 ("id varchar(700)", ["id"], [(f"'{text}'",) for text in LONG_KEYS]),
                 (f"id int, tag {text_type}", ["tag", "id"], [(f"'{t}'", n) for t in TEXT_KEYS[:8] for n in "12"]),
+                (f"id {self.BINARY_TYPE}", ["id"], [(self.BINARY_VALUE.format(text),) for text in BINARY_KEYS]),
+                ("id decimal(30, 5)", ["id"], [(number,) for number in DECIMAL_KEYS]),
+                ("id date", ["id"], [(f"'{day}'",) for day in DATE_KEYS]),
             ]
         )
         self.keys = {"items": key, "parts": ["id"], "children": ["id"]}
         self.columns = {table: [*key, "version", "note"] for table, key in self.keys.items()}
         self.columns["children"].append("parent")
+
+    def expression(self, table, column):
+        """Returns the SQL expression whose text equals the column's value in an event."""
+        is_item_key = (table, column) == ("items", "id")
+        return self.KEY_EXPRESSIONS.get(self.key_definition, column) if is_item_key else column
 
     def next_number(self):
         """Returns a number that is higher than all earlier numbers, so that the versions of a row only increase."""
@@ -51,6 +66,9 @@ class History:
         ]
         for table in ["items", "parts", "children"] * 8:
             statements += self.upsert(table)
+        if self.writes_notes:
+            statements += self.create_keyless_table("notes")
+            statements += [statement for _ in range(6) for statement in self.insert_notes()]
         return self.script(statements)
 
     def step(self, only_writes=False):
@@ -61,7 +79,7 @@ class History:
             schema_changes += [self.swap_with_other_rows, self.truncate, self.recreate, self.add_table, self.cascade]
             schema_changes += [self.write_under_another_name, self.fill_column, self.rename_column]
             schema_changes += [self.exchange_partition, self.empty_partition, *self.other_harmful_operations()]
-        statements = []
+        statements = self.change_notes(is_silent=not (only_writes or self.is_harmless) and self.random.random() < 0.2)
         for _ in range(self.random.randint(1, 5)):
             if only_writes or self.random.random() < 0.7:
                 statements += self.random.choice(operations)(self.random.choice(sorted(self.columns)))
@@ -110,6 +128,27 @@ class History:
             f"DELETE FROM {table} WHERE {new} AND NOT ({old})",
             f"UPDATE {table} SET {new.replace(' AND ', ', ')}, version = {self.next_number()} WHERE {old}",
         ]
+
+    def insert_notes(self, name="notes"):
+        row = f"({self.next_number()}, {self.random.choice(['NULL', repr('note')])})"
+        return [f"INSERT INTO {name} VALUES {', '.join([row] * self.random.choice([1, 1, 3]))}"]
+
+    def change_notes(self, is_silent):
+        """Changes the table without a key. A silent change truncates the table, or swaps it with a modified copy."""
+        if not self.writes_notes:
+            return []
+        if not is_silent:
+            update = f"UPDATE notes SET version = version + 1000 WHERE {self.some_rows()}"
+            delete = f"DELETE FROM notes WHERE {self.some_rows()} AND note IS NULL"
+            return self.insert_notes() + self.random.choice([[], [update], [delete]])
+        if self.random.random() < 0.3:
+            return ["TRUNCATE notes"]
+        copies = [f"INSERT INTO copy SELECT * FROM notes WHERE {self.some_rows()}" for _ in range(3)]
+        swap = [*self.rename(("notes", "old"), ("copy", "notes")), *self.publish("notes"), "DROP TABLE old"]
+        return [*self.create_keyless_table("copy"), *copies, *self.insert_notes("copy"), *swap]
+
+    def create_keyless_table(self, name):
+        return [f"CREATE TABLE {name} ({COMMON})"]
 
     def write_to(self, name):
         """Changes the rows of a table that has the definition of `items`."""
@@ -186,13 +225,15 @@ class PostgreSQLHistory(History):
 
     TEXT_TYPES = ["text", 'varchar(20) COLLATE "und-x-icu"', 'text COLLATE "POSIX"']
     USE, CREATE_LIKE = "SET search_path = {}", "CREATE TABLE {} (LIKE {} INCLUDING ALL)"
+    BINARY_TYPE, BINARY_VALUE = "bytea", "decode('{}', 'hex')"
+    KEY_EXPRESSIONS = {"id bytea": "encode(id, 'hex')", "id date": "id - DATE '1970-01-01'"}
 
     def __init__(self, seed, lists_tables):
         super().__init__(seed)
         self.lists_tables = lists_tables
 
     def setup(self):
-        publish = self.script(self.publish("items, parts, children"))
+        publish = self.script(self.publish("items, parts, children" + ", notes" * self.writes_notes))
         return f"CREATE SCHEMA {self.schema};\n{super().setup()}{publish}"
 
     def on_conflict(self, key):
@@ -203,6 +244,9 @@ class PostgreSQLHistory(History):
             f"CREATE TABLE {name} PARTITION OF parts FOR VALUES FROM ({start}) TO ({end})"
             for name, (start, end) in PARTITIONS.items()
         ]
+
+    def create_keyless_table(self, name):
+        return [*super().create_keyless_table(name), f"ALTER TABLE {name} REPLICA IDENTITY FULL"]
 
     def rename(self, *pairs):
         return [f"ALTER TABLE {old} RENAME TO {new}" for old, new in pairs]
@@ -246,6 +290,8 @@ class PostgreSQLHistory(History):
 class BinlogHistory(History):
     TEXT_TYPES = [f"varchar(20) COLLATE utf8mb4_{name}" for name in ("bin", "general_ci", "unicode_ci", "turkish_ci")]
     USE, CREATE_LIKE = "USE {}", "CREATE TABLE {} LIKE {}"
+    BINARY_TYPE, BINARY_VALUE = "varbinary(8)", "x'{}'"
+    KEY_EXPRESSIONS = {"id varbinary(8)": "lower(hex(id))", "id date": "datediff(id, '1970-01-01')"}
 
     def setup(self):
         return f"CREATE DATABASE {self.schema};\n{super().setup()}"
