@@ -146,8 +146,8 @@ class Tables(CaptureTestCase):
             c int GENERATED ALWAYS AS (b + 1) STORED, PRIMARY KEY (a, c)); INSERT INTO derived VALUES (1, 1);""",
         )
         self.start_streaming()
-        self.sql("TRUNCATE bare")
-        self.wait_for_status("public.bare may be incomplete", "no replica identity: public.bare", "generated column c")
+        self.sql("INSERT INTO bare VALUES (1); TRUNCATE bare")
+        self.wait_for_status("public.bare differs", "no replica identity: public.bare", "generated column c")
 
     def test_topic_routing_keeps_a_rows_events_in_one_topic_when_the_row_moves_between_table_partitions(self):
         self.prepare(
