@@ -22,14 +22,10 @@ from confluent_kafka.admin import AdminClient
 
 from support.bridged_cluster import ISOLATED, missing_prerequisite
 from support.cluster import ROOT, run
+from support.helm import CHART, helm, needs_helm, of_kind, render
 from support.kubelet import Kubelet, Pod, matches, read, write
 from support.security.certificates import Certificates
 
-CHART = os.path.join(ROOT, "docker", "helm", "martlet")
-HELM = shutil.which("helm") or shutil.which("helm", path=os.path.join(ROOT, ".build", "helm", "bin"))
-needs_helm = unittest.skipUnless(
-    HELM, "Helm is not installed. Put `helm` on the PATH, or run `make deps` with micromamba"
-)
 DOMAIN, ZONE, TIMEOUT = "kafka.svc.cluster.local", "topology.kubernetes.io/zone", 120
 SERVICE = f"martlet.{DOMAIN}"
 
@@ -38,26 +34,6 @@ def documented_values():
     """Returns the example values of docs/kubernetes.md, merged."""
     blocks = re.findall(r"```yaml\n(.*?)```", read(os.path.join(ROOT, "docs", "kubernetes.md")), re.S)
     return {key: value for block in blocks for key, value in yaml.safe_load(block).items()}
-
-
-def helm(*arguments, values):
-    return subprocess.run(
-        [HELM, *arguments, "--namespace", "kafka", "--values", "-"],
-        input=json.dumps(values),
-        capture_output=True,
-        text=True,
-        timeout=TIMEOUT,
-    )
-
-
-def render(values, *arguments):
-    done = helm("template", "martlet", CHART, *arguments, values=values)
-    assert done.returncode == 0, done.stderr
-    return [manifest for manifest in yaml.safe_load_all(done.stdout) if manifest]
-
-
-def of_kind(manifests, kind):
-    return [manifest for manifest in manifests if manifest["kind"] == kind]
 
 
 @needs_helm
