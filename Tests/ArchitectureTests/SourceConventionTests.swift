@@ -43,6 +43,20 @@ struct SourceConventionTests {
         expectNone(of: ["catch {}", "catch { }"], in: tree.sources, "errors must be handled")
     }
 
+    @Test func `log events and error messages of a node take their remedies from the table`() {
+        let commands = ["recover-quorum", "take-over", "accept-loss", "confirm-recovery"]
+        for file in tree.sources where file.path.hasPrefix("Sources/Server/") {
+            for word in commands + [#""remedy""#] {
+                for (number, line) in file.lines(with: word) where !line.containsBytes(of: "// ") {
+                    let isFromTable = ["Remedy.", "remedies"].contains {
+                        line.containsBytes(of: $0)
+                    }
+                    #expect(isFromTable, "\(file.path):\(number): use a Remedy (decision 0361)")
+                }
+            }
+        }
+    }
+
     @Test func `server modules do not use Swift concurrency or Dispatch`() {
         // The first character excludes type names such as `CompactionTask`.
         let tasks = [" Task {", "(Task {", "[Task {", ".Task {"]

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Configuration
 internal import HTTP
+internal import Health
 internal import LogManager
 internal import Model
 internal import Ports
@@ -84,8 +85,7 @@ extension MetricsServer {
         guard let startHTTPServer else { return nil }
         guard let address = node.configuration.metricsListener else {
             if node.configuration.restrictsAccess, node.configuration.httpListener != nil {
-                let remedy = "To export the series of topics and groups, set metrics.listener."
-                node.log.info("metricsWithNamesOmitted", ["remedy": remedy])
+                node.log.info("metricsWithNamesOmitted", ["remedy": Remedy.openMetricsListener])
             }
             return nil
         }

@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Health
 internal import InternalRecords
 internal import KRaftServer
 internal import LogManager
@@ -122,6 +123,7 @@ final class NodeStorage {
                     [
                         "logEnd": metadata.log.logEndOffset.rawValue,
                         "cause": metadata.dataLossMarker.explanation,
+                        "remedy": [Remedy.startControllers([]), .recoverFromNewestMetadata].text,
                     ])
             }
             return NodeStorage(

@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Health
 internal import KafkaAPIs
 internal import Model
 internal import Ports
@@ -142,7 +143,7 @@ final class SocketServer: ListenerManager {
                     "listenerFailed",
                     [
                         "listener": endpoint.listener, "cause": Self.message(for: error),
-                        "remedy": "The broker retries when one of its dynamic configs is set.",
+                        "remedy": Remedy.reopenListener,
                     ])
             }
         }
@@ -213,8 +214,7 @@ final class SocketServer: ListenerManager {
             acceptor.take().connectionManager.expectsBrokers(on: context)
         }
         options.connectionRejected = {
-            acceptor.take().context.metrics.network.listener(context.name).connectionRejected(
-                .descriptors)
+            acceptor.take().connectionManager.countRejection(.descriptors, by: context)
         }
         options.acceptDelay = { [node] in
             let delay = node.connections.recordAccept(

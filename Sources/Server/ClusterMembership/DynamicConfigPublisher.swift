@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Health
 internal import Metadata
 internal import Model
 internal import Ports
@@ -65,7 +66,7 @@ package final class DynamicConfigPublisher {
             [
                 "cause":
                     "A dynamic config change has not been applied after \(Self.holdMax.inMilliseconds) ms.",
-                "remedy": "Check the files and host names that the configs refer to.",
+                "remedy": Remedy.checkConfigReferences,
             ])
         state = .overdue
         released?(false)

@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Health
 internal import Model
 internal import ServerCore
 internal import Telemetry
@@ -45,8 +46,7 @@ final class HeartbeatHealthMonitor {
                 "cause":
                     "The other brokers cannot connect to this broker, so the controller moves its "
                     + "partition leaderships to other in-sync replicas.",
-                "remedy":
-                    "Check advertised.listeners and the firewall rules of the inter-broker listener.",
+                "remedy": Remedy.checkAdvertisedListener,
             ])
     }
 }

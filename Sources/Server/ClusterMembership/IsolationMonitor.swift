@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Health
 internal import Metadata
 package import Model
 internal import Ports
@@ -85,8 +86,7 @@ package final class IsolationMonitor {
                 "followers": followers.map { "\($0.rawValue)" }.joined(separator: ","),
                 "cause": "No controller responds and these followers have stopped fetching. This "
                     + "broker rejects writes to the partitions that they replicate.",
-                "remedy":
-                    "Check that the other nodes are running and that the network reaches them.",
+                "remedy": Remedy.checkOtherNodes,
             ])
     }
 

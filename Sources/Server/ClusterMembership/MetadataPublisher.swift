@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Health
 internal import InternalRecords
 package import Metadata
 package import Model
@@ -231,8 +232,7 @@ package final class MetadataPublisher {
             "deletionsHeld",
             [
                 "cause": "The quorum was recovered from metadata that may be outdated.",
-                "remedy": "Check the output of martlet status and the topics' configs, and run "
-                    + "martlet metadata-quorum confirm-recovery.",
+                "remedy": [Remedy.reviewRecoveredConfigs, .confirmRecovery].text,
             ])
     }
 

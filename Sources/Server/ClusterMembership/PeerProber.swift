@@ -1,5 +1,6 @@
 internal import Configuration
 internal import Controller
+internal import Health
 internal import Metadata
 internal import Model
 internal import Ports
@@ -97,8 +98,7 @@ final class PeerProber {
                 "broker": peer.rawValue,
                 "address": endpoint.map { "\($0.host):\($0.port)" } ?? "",
                 "cause": failureCauses[peer] ?? "the broker did not respond",
-                "remedy":
-                    "Check the network path to that address, and the advertised.listeners of that broker.",
+                "remedy": Remedy.checkAdvertisedListener,
             ])
     }
 }

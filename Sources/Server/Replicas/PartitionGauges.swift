@@ -76,6 +76,9 @@ package final class PartitionGauges {
         context.node.health.withRequestFailures {
             $0.recordUncommitted(counts.uncommitted, ofLoop: context.index, at: context.loop.now)
         }
+        context.node.health.withOpenTransactions {
+            $0.record(counts.openTransactions, ofLoop: context.index, at: context.loop.now)
+        }
         producers.set(counts.producers)
         lag.set(fetcherManager.fetchers.values.map(\.maxLag).max() ?? 0)
         if replicaManager.context.index == 0 {
@@ -155,6 +158,8 @@ package final class PartitionGauges {
         var producers: Int64 = 0
         /// The high watermarks of the leaders that have records above their high watermark.
         var uncommitted: [(partition: TopicPartition, offset: Offset)] = []
+        /// The first offset of the oldest open transaction of each leader that has an open transaction.
+        var openTransactions: [(partition: TopicPartition, offset: Offset)] = []
 
         mutating func add(_ partition: Partition) {
             if partition.isOffline { offline += 1 }
@@ -164,6 +169,9 @@ package final class PartitionGauges {
             leaders += 1
             if leader.highWatermark < partition.log.logEndOffset {
                 uncommitted.append((partition.name, leader.highWatermark))
+            }
+            if let start = partition.log.firstUnstableOffset {
+                openTransactions.append((partition.name, start))
             }
             if inSync < leader.replicas.count,
                 inSync < leader.replicas.count - partition.addingReplicaCount

@@ -46,14 +46,4 @@ public struct SlowReplica: Hashable, Sendable, CustomStringConvertible {
         return "\(subject) is slow: it acknowledges records in \(latency.inMilliseconds) ms, "
             + "and the other replicas in \(reference.inMilliseconds) ms."
     }
-
-    public var remedy: String {
-        switch cause {
-        case .disk:
-            "Check the disk's health and its I/O limits. Replace the disk, or move its replicas."
-        case .link:
-            "Check the network path and the load of that broker. If the distance to the broker explains "
-                + "the latency, raise replica.slow.threshold.ms."
-        }
-    }
 }

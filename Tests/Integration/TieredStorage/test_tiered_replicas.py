@@ -435,7 +435,7 @@ class LostLocalData(TieredTestCase):
             self.cluster.fill("orders", range(100, 140))
             for restart in lambda: None, lambda: self.cluster.kill_and_restart(TIMEOUT):
                 restart()
-                self.assert_doctor_reports("remote-upload", "Check the URL and the mount")
+                self.assert_doctor_reports("remote-upload", "nothing is uploaded there.* correct the location")
                 self.assertEqual(glob.glob(os.path.join(self.bucket, "*")), [])
                 self.assertEqual(local_segments(self.node, "orders"), [78, 104, 130])
         finally:

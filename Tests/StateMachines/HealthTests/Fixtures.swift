@@ -40,8 +40,21 @@ extension ClusterObservations {
         self[node: number] = node
     }
 
+    /// Adds the observations of a controller without the broker role.
+    mutating func addController(_ number: Int32) {
+        addBroker(number)
+        brokers.removeLast()
+        self[node: number].isBroker = false
+    }
+
     mutating func setISR(_ numbers: Int32...) {
         partition.inSyncReplicas = numbers.map { BrokerID($0) }
+    }
+
+    /// Makes the dedicated controller 4 a voter in place of node 3.
+    mutating func useDedicatedController() {
+        addController(4)
+        setVoters([1, 2, 4].map { .replica($0, fetched: 100_000) })
     }
 
     /// Fences a broker. The quorum is not changed.
@@ -57,8 +70,9 @@ extension ClusterObservations {
         setVoters(lastFetches: (1...3).map { $0 == number ? 50_000 : 100_000 })
     }
 
-    /// Sets voters with consecutive IDs from 1. Voter 1 is the leader.
+    /// Sets voters with consecutive IDs from 1. Voter 1 is the leader. Voters above 3 are dedicated controllers.
     mutating func setVoters(lastFetches: [Int64], observers: [QuorumObservation.Replica] = []) {
+        for index in lastFetches.indices.dropFirst(3) { addController(Int32(index + 1)) }
         setVoters(lastFetches.enumerated().map { .replica(Int32($0 + 1), fetched: $1) }, observers)
     }
 

@@ -23,6 +23,7 @@ struct HealthReportTests {
             ("no fault", .healthy), ("a single replica", .healthy),
             ("a broker denies access", .unverified),
             ("the quorum may not be described", .unverified),
+            ("a controller was not queried", .unverified),
             ("a killed node", .degraded), ("a voter has a new disk", .degraded),
             ("a full disk", .unavailable), ("lost records", .unavailable),
         ]
@@ -85,6 +86,10 @@ struct HealthReportTests {
         for node in Situation.all.flatMap(\.cluster.observedNodes) {
             #expect(NodeObservations(node.json)?.json == node.json)
         }
+        for (id, response) in Situation.all.flatMap(\.cluster.nodes) {
+            let relayed = NodeResponse.relayed(in: .array([response.json(of: id)]))
+            #expect(relayed[id]?.json(of: id) == response.json(of: id))
+        }
         let members = ClusterObservations.healthy[node: 1].json.members ?? []
         let malformed = members.map { member -> (String, JSONValue) in
             (member.name, member.name == "directories" ? .array([.null]) : member.value)
@@ -130,6 +135,9 @@ struct RemedyTests {
             ("a frozen leader", "check the process of broker 1", "start broker"),
             ("no quorum leader", "recover-quorum", "certificate"),
             ("expired certificates have stopped the quorum", "renew", "recover-quorum"),
+            ("the controllers' certificates have stopped the quorum", "renew", "recover-quorum"),
+            ("a controller has few inodes", "enlarge the file system", "retention"),
+            ("file descriptors are exhausted", "open file limit", "max.connections"),
             ("a full disk", "lower retention.bytes", "local.retention"),
             ("a full disk with uploaded segments", "local.retention.bytes=1", "lower retention"),
             ("the eligible replica is down", "--election-type unclean", "decommission"),

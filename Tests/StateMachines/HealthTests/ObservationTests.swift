@@ -66,6 +66,19 @@ struct RequestFailureTrackerTests {
         #expect(durations == [nil, nil, 0, 1, 2, nil])
     }
 
+    @Test
+    func `two failovers are separate streaks, but slowly repeated connections are one streak`() {
+        var tracker = RequestFailureTracker()
+        for second in [0, 1, 12, 13] {
+            tracker.recordFailure(of: .connectionLimit, cause: "x", at: time(second))
+            tracker.recordFailure(of: .coordinator, cause: "x", at: time(second))
+        }
+        let durations = [13, 17, 29].map { second in
+            tracker.failingServices(at: time(second)).map(\.duration.components.seconds)
+        }
+        #expect(durations == [[13, 1], [13], []])
+    }
+
     @Test func `the number of streaks is limited, and new streaks replace ended streaks`() {
         var tracker = RequestFailureTracker()
         for number in 0...RequestFailureTracker.streaksMax {
@@ -76,5 +89,23 @@ struct RequestFailureTrackerTests {
         tracker.recordUncommitted([], ofLoop: 0, at: time(11))
         tracker.recordFailure(of: .write, in: TopicPartition("u", 0), cause: "x", at: time(11))
         #expect(tracker.failingRequests(at: time(11)).count == 1)
+    }
+}
+
+@Suite("The detection of hanging transactions")
+struct HangingTransactionDetectorTests {
+    @Test func `a transaction hangs only if the same transaction stays open beyond its lifetime`() {
+        var detector = HangingTransactionDetector()
+        // Each row has a time, the start of the oldest open transaction, and whether that transaction hangs.
+        let rows: [(second: Int, start: Int64?, hangs: Bool)] = [
+            (0, 1, false), (60, 5, false), (130, 5, false), (131, 5, true), (132, nil, false),
+            (133, 5, false),
+        ]
+        for (second, start, hangs) in rows {
+            let open = start.map { [(partition: TopicPartition("t", 0), offset: Offset($0))] }
+            detector.record(open ?? [], ofLoop: 0, at: time(second))
+            let found = detector.hangingTransactions(lifetimeMax: .seconds(60), at: time(second))
+            #expect(found.isEmpty != hangs, "at second \(second)")
+        }
     }
 }

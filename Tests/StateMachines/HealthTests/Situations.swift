@@ -5,7 +5,9 @@ import TextFormats
 
 /// At least one situation for each check of the health model.
 extension Situation {
-    static let all = brokers + quorums + disks + partitions + settings + records + remote
+    static let all = [
+        brokers, quorums, controllers, disks, partitions, clients, settings, records, remote,
+    ].flatMap { $0 }
 
     static func named(_ name: String) -> Situation {
         all.first { $0.name == name } ?? Situation("", "") { _ in }
@@ -114,6 +116,52 @@ extension Situation {
                 server.metadata = (BrokerID(number), Offset(5), UInt64(number))
                 cluster.servers.append(server)
             }
+        },
+    ]
+
+    private static let controllers: [Situation] = [
+        Situation("a dedicated controller", "") { $0.useDedicatedController() },
+        Situation("a controller was not queried", "warning controller-unknown") {
+            $0.useDedicatedController()
+            $0.nodes[BrokerID(4)] = nil
+        },
+        Situation("a controller rejects new connections", "warning controller-unknown") {
+            $0.useDedicatedController()
+            $0.nodes[BrokerID(4)] = .failed(reason: "refused")
+        },
+        Situation("a controller runs Apache Kafka", "note broker-unknown") {
+            $0.useDedicatedController()
+            $0.nodes[BrokerID(4)] = .unsupported
+        },
+        Situation("a controller has few inodes", "warning disk-inodes") {
+            $0.useDedicatedController()
+            $0[node: 4].directories[0].inodes = Capacity(total: 1_000, free: 90)
+        },
+        Situation("a controller's certificate has expired", "error certificate-expiry") {
+            $0.useDedicatedController()
+            $0.nodes[BrokerID(4)] = .failed(reason: "certificate has expired")
+        },
+        Situation(
+            "the controllers' certificates have stopped the quorum",
+            "error certificate-expiry, error quorum-majority"
+        ) {
+            $0.quorum = .noLeader
+            $0.nodes[BrokerID(4)] = .failed(reason: "certificate has expired")
+        },
+    ]
+
+    private static let clients: [Situation] = [
+        Situation("connections are rejected briefly", "") { $0.fail(.connectionLimit, seconds: 9) },
+        Situation("file descriptors are exhausted", "error connections-rejected") {
+            $0.fail(.fileDescriptors, seconds: 10)
+        },
+        Situation("clients find no coordinator", "error coordinator-failing") {
+            $0.fail(.coordinator, seconds: 10)
+        },
+        Situation("a transaction hangs", "error hanging-transaction") {
+            let transaction = HangingTransaction(
+                partition: $0.partition.name, startOffset: Offset(7), duration: .hours(1))
+            $0[node: 1].hangingTransactions = [transaction]
         },
     ]
 
@@ -269,6 +317,10 @@ extension Situation {
 extension ClusterObservations {
     fileprivate mutating func expireCertificate(inHours hours: Int64) {
         self[node: 1].certificates = [.init(listener: "SSL", expiresAt: now + .hours(hours))]
+    }
+
+    fileprivate mutating func fail(_ kind: FailingService.Kind, seconds: Int) {
+        self[node: 1].failingServices = [.init(kind: kind, duration: .seconds(seconds), cause: "x")]
     }
 
     fileprivate mutating func fail(_ operation: FailingRequests.Operation, seconds: Int) {

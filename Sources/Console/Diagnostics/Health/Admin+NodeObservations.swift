@@ -24,8 +24,22 @@ extension Admin {
         return node
     }
 
+    /// Returns the observations of dedicated controllers, which `broker` requests and relays. Returns nil if the broker
+    /// runs Apache Kafka.
+    ///
+    /// - Parameter ids: The controllers, or an empty array for every dedicated controller that the broker knows.
+    func observeControllers(_ ids: [BrokerID], through broker: BrokerID) async throws(ClientError)
+        -> [BrokerID: NodeResponse]?
+    {
+        let query = LogDirsQuery(
+            tag: NodeObservations.controllersTag, subjects: ids.map { String($0.rawValue) })
+        let json = try await query.send(to: .node(broker), using: self) { _ in true }
+        return json.map { NodeResponse.relayed(in: $0) }
+    }
+
     private func observeKafkaBroker(_ id: BrokerID) async throws(ClientError) -> NodeObservations {
         var node = NodeObservations(id: id, now: await wallTime())
+        node.isKafka = true
         node.directories = try await describeLogDirectories(of: id, topics: []).map { directory in
             var observed = DirectoryObservation(
                 path: directory.path, state: directory.error == .none ? .online : .offline)

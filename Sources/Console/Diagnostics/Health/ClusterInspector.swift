@@ -34,6 +34,8 @@ package struct ClusterInspector: Sendable {
     {
         let outcome = await probe.probeUntilConfirmed()
         guard case .snapshot(var snapshot) = outcome else { return outcome }
+        let probed = snapshot
+        async let controllers = observeControllers(of: probed)
         await addBrokers(Set(snapshot.cluster.nodes.map(\.id)), to: &snapshot)
         if let source = snapshot.source {
             switch await request(to: source, Self.describeAllTopics) {
@@ -42,6 +44,7 @@ package struct ClusterInspector: Sendable {
             }
         }
         await addReassignments(to: &snapshot)
+        snapshot.nodes.merge(await controllers) { broker, _ in broker }
         if readsTimestamps { snapshot.maxTimestamps = await maxTimestamps(in: snapshot) }
         return .snapshot(snapshot)
     }
@@ -62,7 +65,7 @@ package struct ClusterInspector: Sendable {
 
     private struct BrokerDetails: Sendable {
         var reachability: Reachability
-        var node: ClusterObservations.NodeResponse?
+        var node: NodeResponse?
         var view: ServerResponses?
         var replicaSettings: [String: Int]?
     }
@@ -170,6 +173,33 @@ package struct ClusterInspector: Sendable {
             settings[entry.name] = entry.value.flatMap { Int($0) }
         }
         return settings
+    }
+
+    // MARK: Controllers
+
+    /// Requests the observations of the dedicated controllers through a broker. If the quorum is lost, the voters are
+    /// unknown, and the broker chooses the controllers.
+    private func observeControllers(of snapshot: ClusterSnapshot) async -> [BrokerID: NodeResponse]
+    {
+        let ids = snapshot.observations.dedicatedControllers
+        guard !ids.isEmpty || snapshot.isQuorumLost else { return [:] }
+        func all(_ response: NodeResponse) -> [BrokerID: NodeResponse] {
+            Dictionary(ids.map { ($0, response) }) { $1 }
+        }
+        // A server that has returned a health report runs Martlet, even if its advertised address is wrong.
+        let relays = snapshot.views.compactMap { view in
+            view.cluster.healthReport.map { (id: $0.brokerID, address: view.address) }
+        }.filter { snapshot.healthReport(of: $0.id) != nil }
+        let connected = relays.first { !snapshot.isolatedBrokers.contains($0.id) }
+        guard let relay = connected ?? relays.first else { return all(.unsupported) }
+        let result = await request(to: relay.address) { admin throws(ClientError) in
+            try await admin.observeControllers(ids, through: relay.id)
+        }
+        switch result {
+        case .success(let responses): return responses ?? all(.unsupported)
+        case .failure(let error):
+            return all(.failed(reason: "broker \(relay.id.rawValue): \(error.description)"))
+        }
     }
 
     // MARK: Topics

@@ -42,8 +42,8 @@ package struct ClusterSnapshot: Sendable {
     package var topicsFailure: ClientError?
     /// The replicas that ongoing reassignments are adding.
     package var addingReplicas: [TopicPartition: Set<BrokerID>] = [:]
-    /// The responses to the requests for each broker's observations of itself.
-    package var nodes: [BrokerID: ClusterObservations.NodeResponse] = [:]
+    /// The responses to the requests for each node's observations of itself.
+    package var nodes: [BrokerID: NodeResponse] = [:]
     /// Each broker's configs whose value is a number of replicas.
     var replicaSettings: [BrokerID: [String: Int]] = [:]
     /// The largest record timestamp of each partition, if its leader returned the timestamp.

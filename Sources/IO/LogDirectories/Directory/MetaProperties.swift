@@ -91,7 +91,7 @@ public struct MetaProperties: Hashable, Sendable {
         if let clusterID, clusterID != expected {
             return """
                 \(directory) belongs to cluster \(clusterID), not to \(expected). Point log.dirs at \
-                another directory, or empty this one and format it.
+                another directory. Emptying and formatting this directory would discard the records of that cluster.
                 """
         }
         if let nodeID, nodeID != node {

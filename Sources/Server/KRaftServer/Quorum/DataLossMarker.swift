@@ -20,8 +20,7 @@ package struct DataLossMarker: Sendable {
     package var explanation: String {
         "Part or all of the metadata log was lost. This controller does not vote until it has "
             + "fetched the lost records from the other controllers. If a majority of the controllers "
-            + "reports this, no leader can be elected. In that case, stop the node with the highest "
-            + "logEnd and run `martlet storage recover-quorum` on it."
+            + "reports this, no leader can be elected, and the node with the highest logEnd has the newest metadata."
     }
 
     package var exists: Bool { fileSystem.exists(path) }

@@ -1,3 +1,4 @@
+internal import Health
 internal import Model
 internal import Raft
 
@@ -6,6 +7,9 @@ internal import Raft
 /// A voter without a majority starts a pre-vote about twice a second, indefinitely. The node logs each kind of
 /// transition once per outage, and a diagnosis at a fixed interval.
 struct QuorumOutage {
+    /// The likely cause of an outage, and what an operator should do.
+    typealias Diagnosis = (cause: String, remedies: [Remedy])
+
     /// How long an election may take before the node reports the quorum as unavailable.
     static let reportDelay = Duration.seconds(3)
     /// The interval at which the node logs again that the quorum is still unavailable.
@@ -30,30 +34,27 @@ struct QuorumOutage {
     }
 
     /// Returns the likely cause of the outage and what an operator should do.
-    func diagnosis(voters: [BrokerID], own: BrokerID) -> (cause: String, remedy: String) {
+    func diagnosis(voters: [BrokerID], own: BrokerID) -> Diagnosis {
         let silent = voters.filter { $0 != own && !responding.contains($0) }.sorted()
         let majority = voters.count / 2 + 1
         let lead = "The controller quorum has no leader that this node can reach."
         guard !voters.isEmpty else {
             return (
                 "\(lead) This node has not discovered the voters yet.",
-                "Start the controllers, and check controller.quorum.bootstrap.servers. A controller that was "
-                    + "formatted again without --initial-controllers is not a voter. \(Self.recoveryHint)"
+                [.discoverControllers, .recoverQuorum]
             )
         }
         guard voters.count - silent.count < majority else {
             return (
                 "\(lead) A majority of the voters responds, but no election has completed.",
-                "Check the other controllers' logs, their disks and the network between them. A controller that "
-                    + "was formatted again may respond without being able to vote. "
-                    + Self.recoveryHint
+                [.examineElection, .recoverQuorum]
             )
         }
         let names = silent.map { "\($0.rawValue)" }.joined(separator: ", ")
         return (
             "\(lead) It needs \(majority) of \(voters.count) voters, and these do not respond: "
                 + "\(names). Partition leaders cannot be elected and topics cannot be changed.",
-            "Start those nodes, or restore the network connection to them. \(Self.recoveryHint)"
+            [.startControllers(silent), .recoverQuorum]
         )
     }
 }
@@ -61,25 +62,16 @@ struct QuorumOutage {
 // MARK: - Controllers that started without metadata
 
 extension QuorumOutage {
-    private static let recoveryHint =
-        "If a majority of the controllers is lost for good, see `martlet storage recover-quorum`."
-    private static let recovery =
-        "stop the node that has the newest metadata and run `martlet storage recover-quorum` on it"
-    private static let overrideFlag = "--override controller.quorum.wait.for.all.voters=false"
-
     /// The cause and the remedy for a controller that has partition logs but no metadata log.
-    static let lostMetadataDiagnosis = (
+    static let lostMetadataDiagnosis: Diagnosis = (
         cause:
             "This controller has partition logs but no metadata log, so its metadata was lost. It "
             + "does not vote until it has fetched the metadata from a leader, and no leader is known.",
-        remedy:
-            "Start the other controllers. If a majority has lost its metadata, \(recovery). If no "
-            + "node has any metadata, start this node once with \(overrideFlag) to form a new cluster "
-            + "without the existing topics."
+        remedies: [.startControllers([]), .recoverFromNewestMetadata, .electWithoutMetadata]
     )
 
     /// Returns the cause and the remedy for a new voter that supports no candidate.
-    static func diagnosis(of wait: Raft.NewVoterWait) -> (cause: String, remedy: String) {
+    static func diagnosis(of wait: Raft.NewVoterWait) -> Diagnosis {
         let lead = "This controller started with an empty metadata log"
         switch wait {
         case .voters(let voters):
@@ -87,17 +79,14 @@ extension QuorumOutage {
             return (
                 "\(lead), and is waiting for \(names). It votes only after every voter has reported its "
                     + "log, because a missing voter may have the metadata of an existing cluster.",
-                "Start \(names), or read the log of a voter that is already running. To form a new "
-                    + "cluster without all voters, start the available voters once with \(overrideFlag). "
-                    + "To restore an existing cluster without all voters, \(recovery)."
+                [.startVoters(voters), .recoverFromNewestMetadata, .electWithoutMetadata]
             )
         case .longerLog(let node, let position):
             return (
                 "\(lead). Node \(node.rawValue) has newer metadata than every voter (offset "
                     + "\(position.offset.rawValue), epoch \(position.epoch.rawValue)), so an election "
                     + "would lose metadata.",
-                "To restore the cluster, \(recovery), or pass its log directory to that command with "
-                    + "--from. To elect a leader anyway, start the voters once with \(overrideFlag)."
+                [.startControllers([]), .recoverFromNewestMetadata, .electWithoutMetadata]
             )
         }
     }

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Health
 internal import LogStorage
 internal import Model
 internal import Raft
@@ -49,9 +50,8 @@ extension RaftDriver {
         fail(
             "the quorum leader at \(leader.host):\(leader.port) has a different metadata log with the "
                 + "same cluster ID, so the controllers were formatted again. This node has kept its "
-                + "metadata. To restore the cluster from that metadata, stop the controllers and run "
-                + "`martlet storage recover-quorum`. To join the new cluster instead, empty this "
-                + "node's directories and format them")
+                + "metadata. Stop the controllers, and choose a remedy: "
+                + [Remedy.recoverFromNewestMetadata, .joinNewCluster].text)
     }
 
     /// Returns the first batches of the log, or no batches if the log is empty or no longer starts at offset 0.

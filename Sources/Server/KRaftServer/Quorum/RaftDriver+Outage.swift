@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Health
 internal import Model
 internal import Ports
 internal import Raft
@@ -57,7 +58,7 @@ extension RaftDriver {
 
     /// The reason why this controller takes no part in elections after it started without metadata, and the remedy. Nil
     /// if the controller is not in that state.
-    private var missingLogDiagnosis: (cause: String, remedy: String)? {
+    private var missingLogDiagnosis: QuorumOutage.Diagnosis? {
         if raft.configuration.isController, raft.log.end == .zero, store.dataLossMarker.exists {
             return QuorumOutage.lostMetadataDiagnosis
         }
@@ -75,7 +76,7 @@ extension RaftDriver {
             "quorumUnavailable",
             [
                 "duration": loop.now - current.since, "cause": clusterIDMismatch ?? diagnosis.cause,
-                "remedy": diagnosis.remedy,
+                "remedy": diagnosis.remedies.text,
             ])
         // A broker's readiness depends on its lease instead. A voter still knows the last leader during an outage.
         node.health.isQuorumUnavailable = !node.configuration.isBroker

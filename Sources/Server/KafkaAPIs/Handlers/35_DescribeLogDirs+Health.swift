@@ -18,24 +18,32 @@ extension DescribeLogDirsHandler {
     /// Responds with this node's observations for the health model (decision 0360).
     static func describeHealth(_ scope: RequestScope) {
         let (context, shard) = (scope.context, scope.shard)
-        let (node, loop) = (shard.context.node, shard.context.loop)
-        let storage = shard.replicaManager.storage
         let collector = ResultCollector<ShardObservations>(count: shard.peers.count) { shards in
-            DiskUsageMonitor.refresh(storage.directories, of: node, on: loop) {
-                let text = NodeObservations(of: node, storage, shards, on: loop).json.text()
+            shard.observeNode(with: shards) { field in
                 var response = DescribeLogDirsResponse()
-                response.unknownTaggedFields = [
-                    RawTaggedField(tag: NodeObservations.tag, data: SharedBytes(utf8: text))
-                ]
+                response.unknownTaggedFields = [field]
                 context.respond(response)
             }
         }
-        let bound = LoopBound(collector, on: loop)
+        let bound = LoopBound(collector, on: shard.context.loop)
         for (index, peer) in shard.peers.enumerated() {
             peer.run { shard in
                 let observations = ShardObservations(of: shard)
                 bound.run { $0.record(index, observations) }
             }
+        }
+    }
+}
+
+extension Shard {
+    /// Measures the disks, and calls `done` on this shard's loop with the node's observations as a tagged field.
+    func observeNode(
+        with shards: [ShardObservations], then done: @escaping (RawTaggedField) -> Void
+    ) {
+        let (node, loop, storage) = (context.node, context.loop, replicaManager.storage)
+        DiskUsageMonitor.refresh(storage.directories, of: node, on: loop) {
+            let text = NodeObservations(of: node, storage, shards, on: loop).json.text()
+            done(RawTaggedField(tag: NodeObservations.tag, data: SharedBytes(utf8: text)))
         }
     }
 }
@@ -63,6 +71,7 @@ extension NodeObservations {
         on loop: any EventLoop
     ) {
         self.init(id: node.configuration.nodeID, now: loop.wallTime)
+        isBroker = node.configuration.isBroker
         directories = node.configuration.directories.sorted().map { path in
             let handle = storage.directories.first { $0.path == path }
             var directory = node.health.directory(at: path, now: loop.now)
@@ -78,6 +87,14 @@ extension NodeObservations {
         logBytes = shards.reduce(0) { $0 + $1.logBytes }
         tieredPartitions = shards.flatMap(\.tieredPartitions).sorted { $0.partition < $1.partition }
         failingRequests = node.health.withRequestFailures { $0.failingRequests(at: loop.now) }
+        failingServices = node.health.withRequestFailures { $0.failingServices(at: loop.now) }
+        let settings = node.configuration.settings
+        let lifetimeMax =
+            settings.duration("transaction.max.timeout.ms")
+            + settings.duration("transaction.abort.timed.out.transaction.cleanup.interval.ms")
+        hangingTransactions = node.health.withOpenTransactions {
+            $0.hangingTransactions(lifetimeMax: lifetimeMax, at: loop.now)
+        }
         slowReplicas = node.slowReplicas.current.map { slow in
             let path: String? = if case .disk(let path) = slow.cause { path } else { nil }
             return NodeObservations.SlowReplica(

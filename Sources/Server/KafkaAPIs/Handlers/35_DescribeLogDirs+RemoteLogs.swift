@@ -135,24 +135,8 @@ extension DescribeLogDirsHandler {
         -> JSONValue
     {
         [
-            "operation": operation, "cause": name(of: failure.cause),
+            "operation": operation, "cause": failure.cause.name,
             "message": failure.description, "ageMs": (now - failure.time).inMilliseconds,
         ]
-    }
-
-    private static func name(of cause: RemoteLogFailure.Cause) -> String {
-        switch cause {
-        case .store(.noSuchKey): "missing-object"
-        case .store(.noSuchBucket): "missing-bucket"
-        case .store(.accessDenied): "access-denied"
-        case .store(.missingCredentials): "missing-credentials"
-        case .store(.unavailable), .store(.tooManyRequests): "unavailable"
-        case .store(.alreadyExists), .store(.rejected): "rejected"
-        case .store(.unreadableContent), .localLog: "local-log"
-        case .corrupt: "corrupt-object"
-        case .encryption: "encryption"
-        case .foreignBucket: "foreign-bucket"
-        case .metadata: "metadata"
-        }
     }
 }

@@ -19,8 +19,9 @@ internal import WireMessages
 /// - v4: returns the total and usable bytes of each directory (KIP-827).
 /// - v5: returns whether a directory is cordoned (KIP-1066).
 ///
-/// A request with a private tagged field instead receives the node's observations for the health model (decision
-/// 0360), the status of the tiered partitions or the remote sizes of deleted topics (decision 0265).
+/// A request with a private tagged field instead receives the observations of this node (decision 0360) or of the
+/// dedicated controllers (decision 0405), the status of the tiered partitions, or the remote sizes of deleted topics
+/// (decision 0265).
 enum DescribeLogDirsHandler {
     typealias Directory = DescribeLogDirsResponse.DescribeLogDirsResult
 
@@ -29,6 +30,10 @@ enum DescribeLogDirsHandler {
         let (context, shard) = (scope.context, scope.shard)
         if request.unknownTaggedFields.contains(where: { $0.tag == NodeObservations.tag }) {
             return describeHealth(scope)
+        }
+        let controllersTag = NodeObservations.controllersTag
+        if let field = request.unknownTaggedFields.first(where: { $0.tag == controllersTag }) {
+            return describeControllers(field.data, scope)
         }
         if let field = request.unknownTaggedFields.first(where: { $0.tag == remoteLogsTag }) {
             return describeRemoteLogs(of: field.data, scope)

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ClusterMembership
+internal import Health
 internal import KRaftServer
 internal import Model
 internal import Ports
@@ -7,6 +8,7 @@ internal import Raft
 internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
+internal import Wire
 internal import WireMessages
 
 /// The handler for DescribeQuorum (v0 to v2), which returns the state of the metadata quorum (KIP-595). Brokers forward
@@ -14,6 +16,8 @@ internal import WireMessages
 ///
 /// - v1: returns the last fetch time and last caught-up time of each replica (KIP-836).
 /// - v2: returns directory IDs and the endpoints of the voters (KIP-853).
+///
+/// A request with a private tagged field instead receives the controller's observations of itself (decision 0405).
 enum DescribeQuorumHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeQuorumRequest = try scope.request()
@@ -21,6 +25,13 @@ enum DescribeQuorumHandler {
         guard scope.context.listener.kind == .controller else {
             scope.forward()
             return
+        }
+        if request.unknownTaggedFields.contains(where: { $0.tag == NodeObservations.tag }) {
+            return scope.shard.observeNode(with: []) { field in
+                var response = DescribeQuorumResponse(errorMessage: nil, topics: [])
+                response.unknownTaggedFields = [field]
+                context.respond(response)
+            }
         }
         let isMetadataPartition =
             request.topics.count == 1 && request.topics[0].topicName == QuorumProtocol.topic

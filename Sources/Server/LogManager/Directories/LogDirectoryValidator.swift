@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Health
 internal import LogStorage
 internal import Model
 internal import Ports
@@ -75,9 +76,8 @@ struct LogDirectoryValidator {
     ) throws(StartError) {
         guard let properties = found else {
             throw StartError(
-                "\(path) is not formatted: \(path)/meta.properties does not exist. Run `martlet "
-                    + "storage format -t CLUSTER_ID -c FILE` with the ID that `martlet cluster cluster-id` "
-                    + "prints, or for a new cluster with one from `martlet storage random-uuid`.")
+                "\(path) is not formatted: \(path)/meta.properties does not exist. To fix this, "
+                    + [Remedy.mountDisk, .formatDirectories()].text)
         }
         guard let cluster = properties.clusterID, let id = properties.directoryID else {
             throw StartError(

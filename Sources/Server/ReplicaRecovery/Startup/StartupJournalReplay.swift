@@ -1,3 +1,4 @@
+internal import Health
 internal import LogManager
 internal import LogStorage
 internal import Model
@@ -57,7 +58,8 @@ final class StartupJournalReplay: Sendable {
                 "journalIncomplete",
                 [
                     "directory": directory.path, "cause": problem,
-                    "remedy": "The affected replicas catch up from other replicas. Check the disk.",
+                    "effect": "The affected replicas catch up from other replicas.",
+                    "remedy": Remedy.verifyReplicas,
                 ])
         }
         for entry in try recovery.setAsideStrandedEntries(now: now, random: node.world.entropy.next)

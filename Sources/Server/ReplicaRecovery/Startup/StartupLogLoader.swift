@@ -387,7 +387,7 @@ package final class StartupLogLoader: Sendable {
                 "replicaWithoutTopicID",
                 [
                     "path": open.handle.path(of: name),
-                    "remedy": "The log has no partition.metadata file and is left in place.",
+                    "effect": "The log has no partition.metadata file and is left in place.",
                 ])
         }
         do throws(LogError) {

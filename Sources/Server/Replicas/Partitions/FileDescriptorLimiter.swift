@@ -1,3 +1,4 @@
+internal import Health
 internal import LogManager
 internal import LogStorage
 internal import Model
@@ -41,7 +42,10 @@ package final class FileDescriptorLimiter {
         context.metrics.descriptorRejections.add()
         context.node.log.write(
             .warn, "fileDescriptorsExhausted", peer: "logs",
-            ["remedy": "Raise the open file limit (ulimit -n). Clients retry in the meantime."])
+            [
+                "effect": "Requests fail, and clients retry them.",
+                "remedy": Remedy.raiseDescriptorLimit,
+            ])
         return false
     }
 

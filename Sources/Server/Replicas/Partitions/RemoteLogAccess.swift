@@ -121,6 +121,25 @@ package struct RemoteLogFailure: Error, Hashable, Sendable {
     }
 }
 
+extension RemoteLogFailure.Cause {
+    /// The name of the cause in the node's observations and in the JSON output of the tools.
+    package var name: String {
+        switch self {
+        case .store(.noSuchKey): "missing-object"
+        case .store(.noSuchBucket): "missing-bucket"
+        case .store(.accessDenied): "access-denied"
+        case .store(.missingCredentials): "missing-credentials"
+        case .store(.unavailable), .store(.tooManyRequests): "unavailable"
+        case .store(.alreadyExists), .store(.rejected): "rejected"
+        case .store(.unreadableContent), .localLog: "local-log"
+        case .corrupt: "corrupt-object"
+        case .encryption: "encryption"
+        case .foreignBucket: "foreign-bucket"
+        case .metadata: "metadata"
+        }
+    }
+}
+
 /// The state of a partition's tiered storage, as the partition's leader reports it.
 package struct RemoteLogStatus: Hashable, Sendable {
     /// False until the leader has read the metadata of the remote segments. The other values are incomplete until then.

@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Health
 internal import Metadata
 package import Model
 internal import Ports
@@ -54,7 +55,7 @@ package final class TopicSettingsCache {
                 "topic": topic,
                 "cause":
                     "This broker has no tiered storage. It cannot read remote records, and uploads nothing.",
-                "remedy": "Configure tiered storage as on the other nodes, and restart the broker.",
+                "remedy": Remedy.configureStore,
             ])
     }
 

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Health
 internal import LogStorage
 internal import Model
 internal import Ports
@@ -187,7 +188,7 @@ extension ReplicaFetcher {
                 [
                     "partition": partition.name,
                     "cause": "The next records are in tiered storage, which this broker lacks.",
-                    "remedy": "Configure tiered storage as on the leader, and restart the broker.",
+                    "remedy": Remedy.configureStore,
                 ])
         }
         delayPartition(partition.key)

@@ -1,4 +1,5 @@
 internal import Balancing
+internal import Health
 internal import Metadata
 internal import Model
 internal import RequestPipeline
@@ -62,8 +63,15 @@ extension AuthorizationGate {
             AlterPartitionReassignmentsRequest.self, .alter, \.errorCode, \.errorMessage),
         .listPartitionReassignments: .cluster(
             ListPartitionReassignmentsRequest.self, .describe, \.errorCode, \.errorMessage),
-        .describeQuorum: .cluster(
-            DescribeQuorumRequest.self, .describe, \.errorCode, \.errorMessage),
+        // A broker that requests a controller's observations needs only ClusterAction, like its other requests.
+        .describeQuorum: .checking(DescribeQuorumRequest.self) { request, _, access in
+            let isRelayed = request.unknownTaggedFields.contains { $0.tag == NodeObservations.tag }
+            guard !access.authorize(isRelayed ? .clusterAction : .describe) else { return .allowed }
+            var response = DescribeQuorumResponse()
+            response.errorCode = .clusterAuthorizationFailed
+            response.errorMessage = "Cluster authorization failed."
+            return .denied(response)
+        },
         .updateFeatures: .cluster(
             UpdateFeaturesRequest.self, .alter, \.errorCode, \.errorMessage),
         .unregisterBroker: .cluster(

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Configuration
+internal import Health
 internal import Model
 internal import Ports
 internal import ServerCore
@@ -7,8 +8,9 @@ private import Synchronization
 internal import Telemetry
 internal import Wire
 
-/// The observer of the responses to the connections of one shard. It logs the failures that clients keep getting, and
-/// writes the audit log. Any event loop may call its methods.
+/// The observer of the responses to the connections of one shard. It logs the failures that clients keep getting,
+/// reports unavailable coordinators to the health model, and writes the audit log. Any event loop may call its
+/// methods.
 package final class RequestMonitor: Sendable {
     /// The properties of a request that the monitor logs.
     struct Request {
@@ -32,13 +34,19 @@ package final class RequestMonitor: Sendable {
         .offsetMovedToTieredStorage, .throttlingQuotaExceeded,
     ]
 
+    /// The errors that the health model counts as an unavailable coordinator.
+    private static let coordinatorErrors: Set<ErrorCode> = [
+        .coordinatorNotAvailable, .coordinatorLoadInProgress,
+    ]
+
     private let log: Log
+    private let health: NodeHealth
     private let isAuditEnabled: Bool
     private let loop: any EventLoop
     private let detector = Mutex(RepeatedFailureDetector())
 
     init(_ context: ShardContext) {
-        log = context.node.log
+        (log, health) = (context.node.log, context.node.health)
         isAuditEnabled = context.node.configuration.settings.flag("audit.log.enable")
         loop = context.loop
     }
@@ -55,6 +63,13 @@ package final class RequestMonitor: Sendable {
         if isAuditEnabled, AuditedActions.covers(api) { audit(request(), errors: errors) }
         guard let errors, errors.count > 0, !isFromNode else { return }
         let request = request()
+        if let entry = errors.entries.first(where: { Self.coordinatorErrors.contains($0.code) }) {
+            // The cause omits the name of the group or the transaction, which not every user may describe.
+            health.withRequestFailures {
+                $0.recordFailure(
+                    of: .coordinator, cause: "\(api) fails with \(entry.code.name)", at: loop.clock)
+            }
+        }
         for entry in errors.entries where !Self.expectedErrors.contains(entry.code) {
             let key = RepeatedFailureDetector.Key(
                 api: api, error: entry.code, resource: entry.resource)

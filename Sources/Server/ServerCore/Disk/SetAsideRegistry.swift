@@ -1,4 +1,5 @@
 public import Configuration
+internal import Health
 public import LogStorage
 public import Ports
 public import Model
@@ -161,9 +162,8 @@ extension Log {
             "manifestRebuilt",
             [
                 "partition": partition, "cause": damage,
-                "remedy":
-                    "The broker has rebuilt the manifest from the segments. Check the disk, and compare the "
-                    + "replicas with `martlet verify`.",
+                "effect": "The broker has rebuilt the manifest from the segments.",
+                "remedy": Remedy.verifyReplicas,
             ])
     }
 
@@ -175,11 +175,7 @@ extension Log {
                 "partition": partition, "from": offsets.lowerBound.rawValue,
                 "below": offsets.upperBound.rawValue,
                 "cause": "A segment file was deleted, emptied or shortened.",
-                "remedy":
-                    "The broker copies the records from another replica. If no replica has them, stop the "
-                    + "broker, restore the files from a backup, and start the broker. Accepting the loss cannot be "
-                    + "undone. If no backup exists, stop the broker and accept the loss with: "
-                    + "martlet storage accept-loss -c FILE --partition \(partition)",
+                "remedy": Remedy.forDamagedRecords(of: partition, on: nil).text,
             ])
     }
 
@@ -201,9 +197,8 @@ extension Log {
             .warn, "setAsideFailed", peer: entry.partition.description,
             [
                 "cause": error,
-                "remedy":
-                    "The replica keeps its records and retries. If the disk is full, free space, or "
-                    + "set log.set.aside.retention.ms=0 to delete the records.",
+                "effect": "The replica keeps its records and retries.",
+                "remedy": [Remedy.enlargeDisk, .stopSettingAside].text,
             ])
     }
 }

@@ -1,4 +1,5 @@
 public import Configuration
+internal import Health
 public import Metadata
 public import Model
 internal import Ports
@@ -131,8 +132,8 @@ public final class DynamicBrokerConfig: Sendable {
                 "listenerConfigsIgnored",
                 [
                     "cause": error.description,
-                    "remedy": "The node keeps its previous listener, TLS and SASL settings. "
-                        + "Correct or delete the dynamic configs.",
+                    "effect": "The node keeps its previous listener, TLS and SASL settings.",
+                    "remedy": Remedy.correctDynamicConfigs,
                 ])
             return nil
         }

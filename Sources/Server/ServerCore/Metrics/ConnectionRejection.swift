@@ -1,3 +1,5 @@
+package import Health
+
 /// The reason for rejecting a connection, and the `reason` label of `martlet_connections_refused_total`.
 public enum ConnectionRejection: String, CaseIterable, Sendable {
     case connectionLimit = "connection_limit"
@@ -11,11 +13,19 @@ public enum ConnectionRejection: String, CaseIterable, Sendable {
         switch self {
         case .connectionLimit: "The connection exceeds max.connections or max.connections.per.ip."
         case .creationRate: "connection_creation_rate"
-        case .descriptors:
-            "Most file descriptors are in use. Raise the limit (ulimit -n) or set max.connections.per.ip."
-        case .memoryLimit:
-            "The node has as many connections as its memory limit allows. Raise the memory limit."
+        case .descriptors: "Most file descriptors are in use."
+        case .memoryLimit: "The node has as many connections as its memory limit allows."
         case .tlsHandshake: "The TLS handshake failed."
+        }
+    }
+
+    /// The failure that the health model reports, or nil if the client has caused the rejection.
+    package var failure: FailingService.Kind? {
+        switch self {
+        case .connectionLimit: .connectionLimit
+        case .descriptors: .fileDescriptors
+        case .memoryLimit: .memoryLimit
+        case .creationRate, .tlsHandshake: nil
         }
     }
 }

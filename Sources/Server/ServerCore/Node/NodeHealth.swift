@@ -46,6 +46,7 @@ public final class NodeHealth: Sendable {
     private let state: Mutex<State>
     private let disks = Mutex<[String: DiskUsage]>([:])
     private let requestFailures = Mutex(RequestFailureTracker())
+    private let openTransactions = Mutex(HangingTransactionDetector())
 
     init(dataLoopCount: Int) {
         state = Mutex(State(dataLoopsRan: Array(repeating: nil, count: dataLoopCount)))
@@ -132,11 +133,18 @@ public final class NodeHealth: Sendable {
 // MARK: - Observations for the health model
 
 extension NodeHealth {
-    /// Gives `body` exclusive access to the record of the writes and reads that keep failing.
+    /// Gives `body` exclusive access to the record of the requests and connections that keep failing.
     package func withRequestFailures<Result: Sendable>(
         _ body: (inout RequestFailureTracker) -> Result
     ) -> Result {
         requestFailures.withLock { body(&$0) }
+    }
+
+    /// Gives `body` exclusive access to the record of the open transactions.
+    package func withOpenTransactions<Result: Sendable>(
+        _ body: (inout HangingTransactionDetector) -> Result
+    ) -> Result {
+        openTransactions.withLock { body(&$0) }
     }
 
     /// Records that a measurement of a directory is pending. Returns false if another measurement is already pending.

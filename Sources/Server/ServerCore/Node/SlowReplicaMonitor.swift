@@ -1,3 +1,4 @@
+internal import Health
 internal import Model
 public import Replication
 internal import Synchronization
@@ -67,7 +68,8 @@ public final class SlowReplicaMonitor: Sendable {
             metrics.gauge(MetricCatalog.slowReplicas, broker, cause, directory).set(1)
             var fields = new.logFields
             fields.append("cause", new.description)
-            fields.append("remedy", new.remedy)
+            fields.append(
+                "remedy", new.cause == .link ? Remedy.checkSlowLink : Remedy.checkSlowDisk)
             log.warn("replicaSlow", fields)
         }
     }

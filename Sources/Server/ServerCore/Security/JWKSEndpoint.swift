@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Configuration
+internal import Health
 internal import Model
 internal import Ports
 internal import SASL
@@ -141,8 +142,8 @@ final class JWKSEndpoint: JWKSSource {
             .error, "jwksReloadFailed", peer: request.url,
             [
                 "url": request.url, "cause": cause,
-                "remedy": "The node retries and keeps its previous keys. Check the URL, and the "
-                    + "ssl.truststore options in the listener's JAAS configuration.",
+                "effect": "The node retries and keeps its previous keys.",
+                "remedy": Remedy.checkKeySetURL,
             ])
         return nil
     }

@@ -1,4 +1,5 @@
 public import Configuration
+internal import Health
 public import Model
 public import Ports
 public import Telemetry
@@ -199,8 +200,8 @@ public struct PeerSecurity: Sendable {
             .warn, "wrongPeer", peer: address,
             [
                 "peer": address, "cause": mismatch.description,
-                "remedy": "The node reconnects. If this persists, check DNS, "
-                    + "advertised.listeners and controller.quorum.voters.",
+                "effect": "The node reconnects.",
+                "remedy": Remedy.checkPeerAddresses,
             ])
         return mismatch
     }

@@ -63,7 +63,7 @@ final class BucketOwnership: Sendable {
         guard !context.isBucketReadOnly else {
             let message =
                 "The cluster has \(BucketOwner.readOnlyConfigName)=true, so it neither uploads nor deletes segments "
-                + "in \(store.url). To make this cluster the owner, run martlet tiered-storage take-over."
+                + "in \(store.url)."
             return completion(RemoteLogFailure(.foreignBucket, message))
         }
         let resume = context.callback { [self] (result: Result<SharedBytes, ObjectStorageError>) in
@@ -116,8 +116,7 @@ final class BucketOwnership: Sendable {
         guard let segment = segments.first else {
             let message =
                 "\(store.url) has neither the object \(key) nor the segments that this cluster has "
-                + "uploaded, so nothing is uploaded there. Check the URL and the mount. To use this "
-                + "store anyway, run martlet tiered-storage take-over."
+                + "uploaded, so nothing is uploaded there."
             return completion(RemoteLogFailure(.store(.noSuchBucket), message))
         }
         let resume = context.callback {
@@ -166,9 +165,7 @@ final class BucketOwnership: Sendable {
             }
         var failure = RemoteLogFailure(
             .foreignBucket,
-            "\(finding), so this broker neither uploads nor deletes segments. Give each cluster its own prefix. "
-                + "If this cluster must become the owner, check its topic configs, and then run martlet "
-                + "tiered-storage take-over.")
+            "\(finding), so this broker neither uploads nor deletes segments.")
         failure.time = context.loop.wallTime
         state.withLock { $0 = .denied(denial, failure) }
         return failure

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Configuration
+internal import Health
 internal import Metadata
 internal import Model
 internal import Ports
@@ -88,7 +89,10 @@ extension RemoteLogFailure {
 
     /// The fields of the log line that reports this failure.
     func logFields(operation: String, partition: TopicPartition) -> LogFields {
-        ["operation": operation, "partition": partition, "cause": description]
+        [
+            "operation": operation, "partition": partition, "cause": description,
+            "remedy": Remedy.forRemoteFailure(cause: cause.name, in: partition.topic).text,
+        ]
     }
 }
 

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Configuration
+internal import Health
 internal import Metadata
 internal import Model
 internal import Ports
@@ -120,8 +121,7 @@ final class RemoteMetadataStore: RemoteLogMetadataListener {
     func recordsLost(cause: String) {
         let message =
             "\(RemoteLogMetadataTopic.name) has lost records, so this broker no longer uploads or "
-            + "deletes segments. \(cause) Restart the brokers one at a time, and then run martlet "
-            + "tiered-storage repair."
+            + "deletes segments. \(cause) To fix this, \(Remedy.restartAndRebuildRemoteIndex)"
         lossCause.withLock { $0 = message }
         log.write(.error, "remoteLogMetadataLost", peer: "metadata", ["cause": message])
     }

@@ -89,8 +89,7 @@ extension TieredPartition {
             loading.failure
                 ?? RemoteLogFailure(
                     .metadata,
-                    "\(RemoteLogMetadataTopic.name) has no segment with offset \(offset.rawValue). If "
-                        + "this persists, run martlet tiered-storage repair."
+                    "\(RemoteLogMetadataTopic.name) has no segment with offset \(offset.rawValue)."
                 ))
     }
 

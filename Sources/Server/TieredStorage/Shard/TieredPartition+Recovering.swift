@@ -29,8 +29,7 @@ extension TieredPartition {
         let (first, end) = (offsets.lowerBound.rawValue, offsets.upperBound.rawValue)
         let message =
             "\(RemoteLogMetadataTopic.name) has no segments for offsets \(first) to \(end - 1), so this "
-            + "replica neither uploads nor deletes its segments. Run martlet tiered-storage repair, which "
-            + "rebuilds the metadata from the bucket."
+            + "replica neither uploads nor deletes its segments."
         return RemoteLogFailure(.metadata, message)
     }
 

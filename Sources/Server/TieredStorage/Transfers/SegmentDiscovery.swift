@@ -1,3 +1,4 @@
+internal import Health
 internal import Model
 internal import ObjectAccess
 internal import Ports
@@ -143,8 +144,9 @@ final class SegmentDiscovery {
             throw RemoteLogFailure(
                 .metadata,
                 "The bucket has records of leader epoch \(segment.lastEpoch.rawValue), but the cluster metadata has "
-                    + "epoch \(leaderEpoch.rawValue), so that metadata is outdated. Run martlet storage "
-                    + "recover-quorum, which raises the epochs.")
+                    + "epoch \(leaderEpoch.rawValue), so that metadata is outdated. Remedy: "
+                    + Remedy.raiseLeaderEpochs.description
+            )
         case .success(let segment):
             return RemoteLogEvent.Change.indexing(segment, isDeleted: listed.isDeleted)
         }

@@ -35,6 +35,7 @@ extension SimulatedCluster {
             observed.brokers[index].isIsolated = own.broker(broker.id)?.isIsolated == true
             observed.nodes[broker.id] = own.nodes[broker.id]
         }
+        for id in observed.dedicatedControllers { observed.nodes[id] = views[id]?.nodes[id] }
         return observed
     }
 }

@@ -3,7 +3,25 @@ internal import TextFormats
 
 /// The checks of the brokers' processes, connections and certificates.
 extension ClusterObservations {
-    var certificateFindings: [HealthFinding] { observedNodes.flatMap(\.certificateFindings) }
+    /// Reports the certificates that the nodes have listed, and the expired certificates that prevent a broker from
+    /// querying a controller.
+    var certificateFindings: [HealthFinding] {
+        observedNodes.flatMap(\.certificateFindings)
+            + failedControllers.filter { Self.reportsExpiredCertificate($0.reason) }.map {
+                id, reason in
+                HealthFinding(
+                    .error, .certificateExpiry,
+                    "The certificate of controller \(id.rawValue) has expired, so new TLS connections fail.",
+                    evidence: reason,
+                    remedies: [.renewCertificate(ofController: id), .restartWithRenewedCertificate]
+                ).about(broker: id)
+            }
+    }
+
+    /// Returns true if the reason for a failed connection contains OpenSSL's message for an expired server certificate.
+    static func reportsExpiredCertificate(_ reason: String) -> Bool {
+        reason.contains("certificate has expired")
+    }
 
     // MARK: Remedies for absent brokers
 
@@ -209,8 +227,6 @@ extension NodeObservations {
     /// The remaining validity below which a certificate is reported.
     private static let certificateNotice = Duration.hours(24 * 14)
 
-    var hasExpiredCertificate: Bool { certificates.contains { $0.expiresAt <= now } }
-
     /// Reports the certificates that have expired or that expire soon.
     package var certificateFindings: [HealthFinding] {
         certificates.filter { $0.expiresAt - now < Self.certificateNotice }.map { certificate in
@@ -220,12 +236,15 @@ extension NodeObservations {
                 isExpired
                 ? "has expired, so new TLS connections fail."
                 : "expires in \((expiry - now).rounded)."
+            let renewal: Remedy =
+                isBroker
+                ? .renewCertificate(of: listener, on: id) : .renewCertificate(ofController: id)
             return HealthFinding(
                 isExpired ? .error : .warning, .certificateExpiry,
                 "The certificate of listener \(listener) on node \(id.rawValue) \(consequence)",
                 evidence:
                     "the certificate, or a certificate that has signed it, is valid until \(expiry.iso8601)",
-                remedies: [.renewCertificate(of: listener, on: id)]
+                remedies: [renewal]
                     + (isExpired ? [.restartWithRenewedCertificate] : [])
             ).about(broker: id).due(at: expiry)
         }

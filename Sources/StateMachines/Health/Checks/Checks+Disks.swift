@@ -39,13 +39,16 @@ extension NodeObservations {
         let release = uploadedTopic.map { [Remedy.releaseUploadedSegments(of: $0)] } ?? []
         // Lower retention would also delete the remote records, so it is no remedy for uploaded segments.
         let deletions: [Remedy] = [.purgeDeletedTopics] + (release.isEmpty ? [.lowerRetention] : [])
-        let remedies = release + [.enlargeDisk, .moveReplicasAway] + deletions
+        // A dedicated controller has no replicas, so only a larger disk helps it.
+        let remedies: [Remedy] =
+            isBroker ? release + [.enlargeDisk, .moveReplicasAway] + deletions : [.enlargeDisk]
+        let inodeRemedies: [Remedy] = isBroker ? [.enlargeSegments] + remedies : remedies
         return directories.flatMap { directory -> [HealthFinding] in
             guard directory.state != .offline else {
                 return [
                     HealthFinding(
                         .error, .failedDirectory,
-                        "A log directory of broker \(id.rawValue) is offline.",
+                        "A log directory of \(isBroker ? "broker" : "controller") \(id.rawValue) is offline.",
                         evidence: "\(directory.path): KAFKA_STORAGE_ERROR",
                         remedies: [.repairDirectory(of: id), .replaceDirectory]
                     ).about(broker: id)
@@ -54,7 +57,7 @@ extension NodeObservations {
             let findings = [
                 finding(.diskSpace, directory.byteLevel(logBytes: logBytes), directory, remedies),
                 finding(
-                    .diskInodes, directory.inodeLevel, directory, [.enlargeSegments] + remedies),
+                    .diskInodes, directory.inodeLevel, directory, inodeRemedies),
             ]
             return findings.compactMap { finding in
                 let isBlocking = rejectsAllWrites && finding?.severity == .error

@@ -2,35 +2,6 @@ internal import Model
 
 /// The checks of the partitions. Findings are grouped by their cause rather than reported for each partition.
 extension ClusterObservations {
-    // MARK: Failing requests
-
-    /// How long writes or reads must fail before they are reported. A failover or a repair takes less time.
-    private static let failureNotice = Duration.seconds(10)
-
-    /// Reports the partitions whose writes or reads keep failing. This check needs no knowledge of the cause, so it
-    /// also covers the faults that no other check knows.
-    var failingRequestFindings: [HealthFinding] {
-        observedNodes.flatMap { node in
-            FailingRequests.Operation.allCases.compactMap { operation in
-                let failing = node.failingRequests.filter {
-                    $0.operation == operation && $0.duration >= Self.failureNotice
-                }
-                guard let longest = failing.max(by: { $0.duration < $1.duration }) else {
-                    return nil
-                }
-                let (names, isWrite) = (failing.map(\.partition), operation == .write)
-                return HealthFinding(
-                    .error, isWrite ? .writesFailing : .readsFailing,
-                    "\(isWrite ? "Writes to" : "Reads of") \(counted(names.count, "partition")) keep failing on "
-                        + "broker \(node.id.rawValue).",
-                    evidence:
-                        "\(abbreviatedList(names)); for \(longest.duration.rounded): \(longest.cause)",
-                    remedies: [.explain(longest.partition)]
-                ).about(partitions: names)
-            }
-        }
-    }
-
     // MARK: Leaders
 
     /// The reason why a partition has no leader, which determines the remedies.

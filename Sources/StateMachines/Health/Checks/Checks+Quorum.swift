@@ -21,7 +21,15 @@ extension ClusterObservations {
         Set(absentVoters).union(activeQuorum?.laggingVoters.map(\.id) ?? [])
     }
 
-    /// Returns the remedies for controllers that do not fetch. Dedicated controllers are not probed.
+    /// The active voters that are not registered as brokers. The observer must request their observations separately.
+    package var dedicatedControllers: [BrokerID] {
+        let absent = absentVoters
+        return (activeQuorum?.voters ?? []).map(\.id).filter {
+            broker($0) == nil && !absent.contains($0)
+        }
+    }
+
+    /// Returns the remedies for controllers that do not fetch.
     private func remedies(toRestoreVoters ids: Set<BrokerID>) -> [Remedy] {
         let running = ids.filter { broker($0)?.reachability == .reachable }
         let others = ids.subtracting(running).sorted()
@@ -39,6 +47,10 @@ extension ClusterObservations {
             evidence.append("node \(broker.id.rawValue) (\(broker.address)) \(state)")
             absent.insert(broker.id)
         }
+        for (id, reason) in failedControllers {
+            evidence.append("a broker cannot query controller \(id.rawValue) (\(reason))")
+            absent.insert(id)
+        }
         if let described = quorum.described {
             let voters = described.absentVoters
             absent.formUnion(voters)
@@ -48,7 +60,7 @@ extension ClusterObservations {
         }
         // Nodes with expired certificates cannot connect to each other, but their metadata is intact.
         let remedies: [Remedy] =
-            observedNodes.contains(where: \.hasExpiredCertificate)
+            certificateFindings.contains { $0.severity == .error }
             ? [.restartWithRenewedCertificate]
             : remedies(toRestoreVoters: absent) + [.recoverQuorum]
         return [

@@ -31,10 +31,7 @@ extension ClusterObservations {
         let broker = "Broker \(id.rawValue)"
         let entries = "\(summary.entries) \(summary.entries == 1 ? "entry" : "entries")"
         let evidence = "\(entries), \(summary.bytes) bytes: \(summary.examples)"
-        let repairs: [Remedy] = [
-            .startOtherReplicas, .restoreFiles(of: id),
-            .acceptLoss(of: summary.partitions.first, on: id),
-        ]
+        let repairs = Remedy.forDamagedRecords(of: summary.partitions.first, on: id)
         switch summary.impact {
         case "lost":
             return HealthFinding(

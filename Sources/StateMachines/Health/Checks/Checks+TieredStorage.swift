@@ -61,7 +61,7 @@ extension NodeObservations {
     private func finding(_ failure: TieredPartitionStatus.Failure, in names: [TopicPartition])
         -> HealthFinding
     {
-        let (cause, remedies) = explanation(ofCause: failure.cause, in: names[0].topic)
+        let cause = Self.explanation(ofCause: failure.cause)
         let kind: (severity: HealthFinding.Severity, check: HealthCheck)
         let problem: String
         switch failure.operation {
@@ -105,46 +105,26 @@ extension NodeObservations {
             lacksCredentials && kind.severity == .warning ? .error : kind.severity, kind.check,
             "Broker \(id.rawValue) \(problem)",
             evidence: "\(abbreviatedList(names)); \(failure.age.rounded) ago: \(failure.message)",
-            remedies: remedies
+            remedies: Remedy.forRemoteFailure(cause: failure.cause, in: names[0].topic)
         ).about(partitions: names)
     }
 
-    private func explanation(ofCause cause: String, in topic: Identifier)
-        -> (cause: String, remedies: [Remedy])
-    {
+    private static func explanation(ofCause cause: String) -> String {
         switch cause {
-        case "access-denied":
-            ("the object store rejects its credentials", [.correctStoreCredentials])
-        case "missing-credentials":
-            ("it has found no credentials for the object store", [.provideStoreCredentials])
+        case "access-denied": "the object store rejects its credentials"
+        case "missing-credentials": "it has found no credentials for the object store"
         case "missing-bucket":
-            (
-                "the bucket or directory does not exist, or lacks the cluster's objects",
-                [.correctStoreLocation]
-            )
-        case "unavailable": ("the object store is unavailable", [.checkStore])
-        case "not-configured": ("no object store is configured", [.configureStore])
-        case "topic-not-tiered":
-            (
-                "their topic does not enable tiered storage",
-                [.enableTiering(of: topic), .deleteRemoteRecords]
-            )
-        case "missing-object": ("an object is missing", [.restoreObjects, .skipRecords])
-        case "corrupt-object":
-            ("an object is corrupt or truncated", [.restoreObjects, .skipRecords])
-        case "encryption": ("an encryption key is missing or wrong", [.listEncryptionKeys])
-        case "foreign-bucket":
-            (
-                "another cluster uses the same bucket and prefix",
-                [.separatePrefixes, .takeOverPrefix]
-            )
-        case "metadata":
-            (
-                "the topic __remote_log_metadata is unavailable or incomplete",
-                [.explainRemoteMetadata, .rebuildRemoteIndex]
-            )
-        case "local-log": ("a local segment cannot be read", [.readLog(of: id)])
-        default: ("the object store rejects its requests", [.correctStoreRequest])
+            "the bucket or directory does not exist, or lacks the cluster's objects"
+        case "unavailable": "the object store is unavailable"
+        case "not-configured": "no object store is configured"
+        case "topic-not-tiered": "their topic does not enable tiered storage"
+        case "missing-object": "an object is missing"
+        case "corrupt-object": "an object is corrupt or truncated"
+        case "encryption": "an encryption key is missing or wrong"
+        case "foreign-bucket": "another cluster uses the same bucket and prefix"
+        case "metadata": "the topic __remote_log_metadata is unavailable or incomplete"
+        case "local-log": "a local segment cannot be read"
+        default: "the object store rejects its requests"
         }
     }
 }

@@ -19,7 +19,7 @@ package struct HealthReport: Sendable {
             cluster.slowReplicaFindings, cluster.voterFindings, cluster.leaderlessFindings,
             cluster.unresponsiveReplicaFindings,
             cluster.underReplicationFindings, cluster.recordFindings, cluster.tieredStorageFindings,
-            cluster.failingRequestFindings, cluster.settingFindings, cluster.clockFindings,
+            cluster.clientFindings, cluster.settingFindings, cluster.clockFindings,
             cluster.missingObservationFindings,
         ]
         findings = checks.flatMap { $0 }.mostSevereFirst
@@ -77,7 +77,7 @@ extension FailureTolerance {
 }
 
 extension ClusterObservations {
-    /// Reports the parts of the cluster that were not observed, so that silence is not mistaken for health.
+    /// Reports the parts of the cluster that were not observed, so that the verdict is not healthy without them.
     fileprivate var missingObservationFindings: [HealthFinding] {
         var findings: [HealthFinding] = []
         if let topicsFailure {
@@ -106,13 +106,47 @@ extension ClusterObservations {
                     evidence: gap, remedies: [.repeatWithPermission, .readLog(of: id)]
                 ).about(broker: id))
         }
-        return findings
+        for id in observingNode == nil ? dedicatedControllers : [] {
+            guard let gap = missingObservation(of: id), !Self.reportsExpiredCertificate(gap) else {
+                continue
+            }
+            findings.append(
+                HealthFinding(
+                    .warning, .controllerUnknown,
+                    "The disk and the certificates of controller \(id.rawValue) were not fully examined.",
+                    evidence: gap, remedies: [.reachController(id)]
+                ).about(broker: id))
+        }
+        return findings + kafkaNodeFindings
+    }
+
+    /// Reports the nodes that have no means to send their observations. The finding is only a note, because a cluster
+    /// with an Apache Kafka node could otherwise never be healthy.
+    private var kafkaNodeFindings: [HealthFinding] {
+        let ids = nodes.filter { _, response in
+            switch response {
+            case .observed(let node): node.isKafka
+            case .failed: false
+            case .unsupported: true
+            }
+        }.keys
+        guard !ids.isEmpty else { return [] }
+        return [
+            HealthFinding(
+                .note, .brokerUnknown,
+                "The verdict does not cover the inodes, certificates and failing requests of node "
+                    + "\(brokerIDList(ids)).",
+                evidence:
+                    "an Apache Kafka broker reports only its log directories, and only a Martlet broker can query a "
+                    + "Martlet controller", remedies: [.examineKafkaNodes])
+        ]
     }
 
     private func missingObservation(of id: BrokerID) -> String? {
         switch nodes[id] {
         case nil: "the node was not queried"
         case .failed(let reason): reason
+        case .unsupported: nil
         case .observed(let node):
             node.directories.first { $0.state == .online && $0.bytes == nil }.map {
                 "the free space of \($0.path) could not be measured"

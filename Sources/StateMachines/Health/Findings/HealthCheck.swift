@@ -11,6 +11,7 @@ package enum HealthCheck: String, CaseIterable, Sendable {
     case brokerNotReady = "broker-not-ready"
     case duplicateBrokerID = "duplicate-broker-id"
     case clockSkew = "clock-skew"
+    case connectionsRejected = "connections-rejected"
 
     // The metadata quorum.
     case quorumMajority = "quorum-majority"
@@ -34,11 +35,15 @@ package enum HealthCheck: String, CaseIterable, Sendable {
     case stalledFollower = "stalled-follower"
     case underReplicated = "under-replicated"
     case belowMinISR = "below-min-isr"
-    case writesFailing = "writes-failing"
-    case readsFailing = "reads-failing"
     case replicationFactor = "replication-factor"
     case minInSyncReplicas = "min-insync-replicas"
     case uncleanElection = "unclean-election"
+
+    // The requests of clients.
+    case writesFailing = "writes-failing"
+    case readsFailing = "reads-failing"
+    case coordinatorFailing = "coordinator-failing"
+    case hangingTransaction = "hanging-transaction"
 
     // Records.
     case lostRecords = "lost-records"
@@ -60,6 +65,7 @@ package enum HealthCheck: String, CaseIterable, Sendable {
     // The parts of the cluster that could not be observed.
     case quorumUnknown = "quorum-unknown"
     case brokerUnknown = "broker-unknown"
+    case controllerUnknown = "controller-unknown"
     case topicsUnknown = "topics-unknown"
 }
 
@@ -81,4 +87,19 @@ package enum ProgressCheck: String, CaseIterable, Sendable {
     case unassignedPartitions = "unassigned-partitions"
     case laggingGroups = "lagging-groups"
     case unexaminedGroups = "unexamined-groups"
+}
+
+/// The table of the checks of a node's configuration file and its machine. Only `martlet doctor --config` runs them.
+package enum ConfigurationCheck: String, CaseIterable, Sendable {
+    case configuration
+    case directory
+    case certificates
+    case port
+    case fileLimit = "file-limit"
+    case remoteStore = "remote-store"
+    case controllers
+    case otherCluster = "other-cluster"
+    case advertisedListener = "advertised-listener"
+    case quorumSize = "quorum-size"
+    case replicationFactor = "replication-factor"
 }

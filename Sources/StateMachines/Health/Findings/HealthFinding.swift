@@ -34,7 +34,7 @@ public struct HealthFinding: Hashable, Sendable {
         _ severity: Severity, id: String, _ problem: String, evidence: String, remedies: [Remedy]
     ) {
         (self.severity, check, self.problem, self.evidence) = (severity, id, problem, evidence)
-        self.remedies = remedies.filter { !$0.discardsData } + remedies.filter(\.discardsData)
+        self.remedies = remedies.safestFirst
     }
 
     init(
@@ -51,7 +51,15 @@ public struct HealthFinding: Hashable, Sendable {
         self.init(severity, id: check.rawValue, problem, evidence: evidence, remedies: remedies)
     }
 
-    /// Creates a finding about a configuration file or a planned migration, whose remedy is a correction of a setting.
+    package init(
+        _ severity: Severity, configuration check: ConfigurationCheck, _ problem: String,
+        evidence: String, remedies: [Remedy]
+    ) {
+        self.init(severity, id: check.rawValue, problem, evidence: evidence, remedies: remedies)
+    }
+
+    /// Creates a finding about a planned migration from Apache Kafka or Kafka Connect. Its remedy must be a step of the
+    /// preparation, and must keep all data.
     public init(
         _ severity: Severity, _ check: String, _ problem: String, evidence: String, remedy: String
     ) {
@@ -78,7 +86,8 @@ public struct HealthFinding: Hashable, Sendable {
 
     /// True if the finding reports that something could not be observed.
     package var reportsMissingObservation: Bool {
-        isOf(.quorumUnknown, .brokerUnknown) || check == ProgressCheck.selfAssigned.rawValue
+        isOf(.quorumUnknown, .brokerUnknown, .controllerUnknown)
+            || check == ProgressCheck.selfAssigned.rawValue
     }
 
     /// Returns the finding with only the `examined` partitions, whose replicas are on `hosts`. Returns nil if the
@@ -93,7 +102,7 @@ public struct HealthFinding: Hashable, Sendable {
     }
 
     /// All remedies as one text.
-    public var remedy: String { remedies.map(\.description).joined(separator: "; ") }
+    public var remedy: String { remedies.text }
 
     public var lines: [String] {
         ["\(severity.rawValue): \(problem) [\(check)]", "    evidence: \(evidence)"]
@@ -110,7 +119,7 @@ public struct HealthFinding: Hashable, Sendable {
 }
 
 extension [HealthFinding] {
-    /// For each check, the checks whose findings can be its cause although they are less severe.
+    /// For each check, the less severe checks whose findings can cause the findings of that check.
     private static let milderCauses: [HealthCheck: [HealthCheck]] = [
         .belowMinISR: [.fencedBroker, .underReplicated], .leaderless: [.fencedBroker],
     ]

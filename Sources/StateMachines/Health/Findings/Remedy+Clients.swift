@@ -64,6 +64,11 @@ extension Remedy {
         return .keepingData("restore the leader of \(partition), which is the group's coordinator")
     }
 
+    static let restoreInternalTopics = keepingData(
+        "restore the leaders and replicas that the other findings name; if the topic __consumer_offsets, "
+            + "__transaction_state or __share_group_state does not exist yet, run as many brokers as its replication "
+            + "factor requires, or lower that setting")
+
     package static let createSourceTopics = keepingData(
         "create the topology's source topics; martlet streams-groups --describe shows the group")
 

@@ -1,4 +1,4 @@
-internal import Model
+package import Model
 
 /// The remedies for nodes, the quorum and disks.
 extension Remedy {
@@ -97,6 +97,13 @@ extension Remedy {
                 + "\(setting.formattedAsShellOption("add-config"))=KEYSTORE")
     }
 
+    /// A controller without the broker role does not receive the dynamic configs that the tools set through a broker.
+    static func renewCertificate(ofController id: BrokerID) -> Remedy {
+        .keepingData(
+            "write a renewed certificate to the key store of controller \(id.rawValue), and restart that controller"
+        )
+    }
+
     static let restartWithRenewedCertificate = keepingData(
         "if the cluster no longer accepts commands, renew the key stores and trust stores of all nodes, and then "
             + "restart the nodes; their data is intact")
@@ -104,17 +111,46 @@ extension Remedy {
     static let synchronizeClocks = keepingData("synchronize both clocks with NTP")
 
     static let correctProducerClock = keepingData(
-        "correct the clock of the producer, or limit message.timestamp.after.max.ms")
+        "correct the clock of the producer, or limit message.timestamp.after.max.ms; the note remains until the "
+            + "timestamps have passed or the records are deleted")
 
     static let repeatWithPermission = keepingData(
         "repeat the check, with a principal that has the Describe permission on the cluster")
 
+    static func reachController(_ id: BrokerID) -> Remedy {
+        .keepingData(
+            "check that the brokers can open new connections to controller \(id.rawValue), and read its log"
+        )
+    }
+
     static let repeatAfterOtherFindings = keepingData(
-        "fix the other findings, then run the check again")
+        "fix the other findings, or check the network path to the brokers, and then run the check again"
+    )
+
+    static let examineKafkaNodes = keepingData(
+        "monitor these nodes with their own metrics, and run this command on their machines",
+        run: "martlet doctor --config FILE")
+
+    // MARK: Limits
+
+    /// The recommended minimum of the file descriptor limit, which covers both files and connections.
+    package static let descriptorLimitMin = 100_000
+
+    package static let raiseDescriptorLimit = keepingData(
+        "raise the open file limit to \(descriptorLimitMin) or more (LimitNOFILE= in systemd, ulimit -n in a shell, "
+            + "ulimits in Compose), and restart the node")
+
+    static let closeUnusedConnections = keepingData(
+        "stop or correct any client that opens connections without closing them")
+
+    static let raiseConnectionLimits = keepingData(
+        "raise max.connections or max.connections.per.ip, which takes effect without a restart")
+
+    static let raiseMemoryLimit = keepingData("raise the node's memory limit, and restart the node")
 
     // MARK: Quorum
 
-    static func startControllers(_ ids: [BrokerID]) -> Remedy {
+    package static func startControllers(_ ids: [BrokerID]) -> Remedy {
         let action =
             ids.isEmpty
             ? "start the controllers that are down, or restore the network to them"
@@ -123,7 +159,7 @@ extension Remedy {
             "\(action); a majority of the controllers must run and reach each other")
     }
 
-    static let recoverQuorum = discarding(
+    package static let recoverQuorum = discarding(
         "the metadata changes that the surviving copy lacks",
         "only if the disks of a majority are lost for good, stop a surviving node and plan a recovery",
         run: "martlet storage recover-quorum -c FILE --dry-run")
@@ -136,7 +172,7 @@ extension Remedy {
                 + "martlet metadata-quorum --command-config FILE add-controller")
     }
 
-    static func resizeQuorum(from count: Int) -> Remedy {
+    package static func resizeQuorum(from count: Int) -> Remedy {
         .keepingData(
             count <= 2
                 ? "run three controllers to tolerate one failure"
@@ -151,12 +187,12 @@ extension Remedy {
         "list the topics on each node, and stop the nodes on which topics are missing; do not delete any data "
             + "directory")
 
-    static let confirmRecovery = discarding(
+    package static let confirmRecovery = discarding(
         "whatever the recovered retention and cleanup configs and the list of deleted topics allow",
         "after these checks, let the brokers resume their deletions",
         run: "martlet metadata-quorum confirm-recovery")
 
-    static let reviewRecoveredConfigs = keepingData(
+    package static let reviewRecoveredConfigs = keepingData(
         "repeat the recent changes of retention and cleanup configs, and undelete the deleted topics that were in use",
         run: "martlet configs --describe --entity-type topics")
 
@@ -168,17 +204,18 @@ extension Remedy {
 
     static let replaceDirectory = discarding(
         "the records that no other broker has",
-        "if the disk is lost, format an empty disk in its place or remove the directory from log.dirs, and restart"
+        "if the disk is lost, format an empty disk in its place or remove the directory from log.dirs, and restart "
+            + "the node"
     )
 
-    static let checkSlowDisk = keepingData(
+    package static let checkSlowDisk = keepingData(
         "check the disk's health and its I/O limits; replace the disk, or move its replicas")
 
-    static let checkSlowLink = keepingData(
+    package static let checkSlowLink = keepingData(
         "check the network path and the load of that broker; if the distance to the broker explains the latency, "
             + "raise replica.slow.threshold.ms")
 
-    static let enlargeDisk = keepingData(
+    package static let enlargeDisk = keepingData(
         "enlarge the file system, or remove files that do not belong to the node; never delete segment files"
     )
 
@@ -203,4 +240,15 @@ extension Remedy {
 
     static let lowerRetention = discarding(
         "the oldest records", "lower retention.bytes or retention.ms of a large topic")
+}
+
+extension FailingService.Kind {
+    package var remedies: [Remedy] {
+        switch self {
+        case .connectionLimit: [.closeUnusedConnections, .raiseConnectionLimits]
+        case .fileDescriptors: [.closeUnusedConnections, .raiseDescriptorLimit]
+        case .memoryLimit: [.closeUnusedConnections, .raiseMemoryLimit]
+        case .coordinator: [.restoreInternalTopics]
+        }
+    }
 }

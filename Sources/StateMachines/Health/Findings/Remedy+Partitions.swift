@@ -84,20 +84,31 @@ extension Remedy {
 
     // MARK: Records
 
-    static let startOtherReplicas = keepingData(
+    /// Returns the remedies for records that a replica on broker `id` lacks or cannot read. If `id` is nil, the
+    /// remedies refer to the broker that logs them.
+    package static func forDamagedRecords(of partition: TopicPartition?, on id: BrokerID?)
+        -> [Remedy]
+    {
+        let broker = id.map { "broker \($0.rawValue)" } ?? "this broker"
+        return [
+            .startOtherReplicas, .restoreFiles(of: broker), .acceptLoss(of: partition, on: broker),
+        ]
+    }
+
+    private static let startOtherReplicas = keepingData(
         "start any stopped replicas of the partition, from which the broker then copies the records"
     )
 
-    static func restoreFiles(of id: BrokerID) -> Remedy {
+    private static func restoreFiles(of broker: String) -> Remedy {
         .keepingData(
-            "if no replica has the records, stop broker \(id.rawValue), restore the segment files that its log "
+            "if no replica has the records, stop \(broker), restore the segment files that its log "
                 + "names from a backup, and start the broker")
     }
 
-    static func acceptLoss(of partition: TopicPartition?, on id: BrokerID) -> Remedy {
+    private static func acceptLoss(of partition: TopicPartition?, on broker: String) -> Remedy {
         .discarding(
             "the damaged records, and the transactions whose markers are among them",
-            "if no backup exists, stop broker \(id.rawValue), accept the loss of each partition on its machine, "
+            "if no backup exists, stop \(broker), accept the loss of each partition on its machine, "
                 + "and start the broker",
             run: "martlet storage accept-loss -c FILE "
                 + Identifier(partition?.description ?? "PARTITION").formattedAsShellOption(
@@ -124,6 +135,24 @@ extension Remedy {
 
     // MARK: Tiered storage
 
+    /// Returns the remedies for a failure of tiered storage. `docs/json-output.md` lists the causes.
+    package static func forRemoteFailure(cause: String, in topic: Identifier) -> [Remedy] {
+        switch cause {
+        case "access-denied": [.correctStoreCredentials]
+        case "missing-credentials": [.provideStoreCredentials]
+        case "missing-bucket": [.correctStoreLocation, .adoptEmptyStore]
+        case "unavailable": [.checkStore]
+        case "not-configured": [.configureStore]
+        case "topic-not-tiered": [.enableTiering(of: topic), .deleteRemoteRecords]
+        case "missing-object", "corrupt-object": [.restoreObjects, .skipRecords]
+        case "encryption": [.listEncryptionKeys]
+        case "foreign-bucket": [.separatePrefixes, .takeOverPrefix]
+        case "metadata": [.explainRemoteMetadata, .rebuildRemoteIndex]
+        case "local-log": [.verifyReplicas]
+        default: [.correctStoreRequest]
+        }
+    }
+
     static let correctStoreCredentials = keepingData(
         "correct the broker's credentials, and allow them to list, read, write and delete objects")
 
@@ -134,11 +163,17 @@ extension Remedy {
     static let correctStoreLocation = keepingData(
         "correct the location in the broker's settings, create the bucket, or mount the directory")
 
+    static let adoptEmptyStore = discarding(
+        "the remote records, until their objects are copied to the new store",
+        "only if the former store is lost for good, continue with the configured store",
+        run: "martlet tiered-storage take-over --config FILE")
+
     static let checkStore = keepingData(
         "check the object store and the network path to it; the broker retries by itself")
 
-    static let configureStore = keepingData(
-        "set remote.log.storage.url as on the other brokers, and restart the broker")
+    package static let configureStore = keepingData(
+        "set remote.log.storage.system.enable and remote.log.storage.url as on the other brokers, and restart the "
+            + "broker")
 
     static func enableTiering(of topic: Identifier) -> Remedy {
         .keepingData(
@@ -163,13 +198,15 @@ extension Remedy {
 
     static let takeOverPrefix = discarding(
         "the other cluster's remote records, which this cluster may then delete",
-        "only if this cluster replaces the other cluster, take the prefix over",
+        "only if this cluster replaces the other cluster, check its topic configs and take the prefix over",
         run: "martlet tiered-storage take-over --config FILE")
 
     static let separatePrefixes = keepingData("give each cluster a prefix of its own")
 
     static let explainRemoteMetadata = keepingData(
-        "a short delay after a start is normal; otherwise check the topic that lists the remote segments",
+        "a short delay after a start is normal; otherwise check the client settings of the broker, such as "
+            + "rlmm.config.remote.log.metadata.common.client.bootstrap.servers, and the topic that lists the remote "
+            + "segments",
         run: "martlet explain topic __remote_log_metadata")
 
     static let correctStoreRequest = keepingData(

@@ -29,3 +29,11 @@ package struct Remedy: Hashable, Sendable, CustomStringConvertible {
         ["action": action, "command": command, "discardsData": discardsData, "loss": loss]
     }
 }
+
+extension [Remedy] {
+    /// The remedies that keep all data, followed by the remedies that discard data.
+    var safestFirst: [Remedy] { filter { !$0.discardsData } + filter(\.discardsData) }
+
+    /// The remedies as one line for a log event or an error message. The remedies that keep all data come first.
+    package var text: String { safestFirst.map(\.description).joined(separator: "; ") }
+}

@@ -1,15 +1,17 @@
 package import Model
 
+/// The result of requesting a node's observations of itself.
+package enum NodeResponse: Sendable {
+    case observed(NodeObservations)
+    case failed(reason: String)
+    /// The node is a controller that runs Apache Kafka, or no broker runs Martlet and could query the controller.
+    case unsupported
+}
+
 /// Everything that an observer knows about a cluster at one moment. It is the only input of the health model.
 ///
 /// The observer is a tool, the console, the simulator, or a node that is being scraped.
 package struct ClusterObservations: Sendable {
-    /// The result of requesting a node's observations of itself.
-    package enum NodeResponse: Sendable {
-        case observed(NodeObservations)
-        case failed(reason: String)
-    }
-
     package var clusterID: String
     /// The observer's wall-clock time.
     package var now: Timestamp
@@ -26,6 +28,7 @@ package struct ClusterObservations: Sendable {
     package var hasAllTopics = true
     /// The error that prevented listing or describing the topics.
     package var topicsFailure: String?
+    /// The responses of the brokers and of the dedicated controllers.
     package var nodes: [BrokerID: NodeResponse] = [:]
     /// The largest record timestamp of each partition. Only `martlet doctor` and its console page read the timestamps.
     package var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []
@@ -46,6 +49,14 @@ package struct ClusterObservations: Sendable {
     }
 
     package func broker(_ id: BrokerID) -> BrokerObservation? { brokers.first { $0.id == id } }
+
+    /// The dedicated controllers that a broker could not query, with the reasons, sorted by node ID.
+    var failedControllers: [(id: BrokerID, reason: String)] {
+        nodes.sorted { $0.key < $1.key }.compactMap { id, response in
+            guard broker(id) == nil, case .failed(let reason) = response else { return nil }
+            return (id, reason)
+        }
+    }
 
     /// The brokers that are down or that do not respond to requests.
     package var unresponsiveBrokers: Set<BrokerID> {

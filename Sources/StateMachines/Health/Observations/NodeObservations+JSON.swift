@@ -1,4 +1,4 @@
-internal import Model
+package import Model
 package import TextFormats
 
 extension NodeObservations {
@@ -9,12 +9,16 @@ extension NodeObservations {
             let directories = json.elements("directories", DirectoryObservation.init(_:)),
             let certificates = json.elements("certificates", Certificate.init(_:)),
             let failing = json.elements("failingRequests", FailingRequests.init(_:)),
+            let services = json.elements("failingServices", FailingService.init(_:)),
+            let hanging = json.elements("hangingTransactions", HangingTransaction.init(_:)),
             let slow = json.elements("slowReplicas", SlowReplica.init(_:)),
             let tiered = json.elements("tieredPartitions", TieredPartitionStatus.init(_:))
         else { return nil }
         self.init(id: BrokerID(id), now: now)
         (self.directories, self.certificates) = (directories, certificates)
         (failingRequests, slowReplicas, tieredPartitions) = (failing, slow, tiered)
+        (failingServices, hangingTransactions) = (services, hanging)
+        isBroker = json["isBroker"]?.bool ?? true
         logBytes = json.integer("logBytes") ?? 0
         setAside = SetAsideSummary.all(in: summary)
     }
@@ -22,13 +26,54 @@ extension NodeObservations {
     /// The observations as a node sends them.
     package var json: JSONValue {
         [
-            "id": id.rawValue, "time": now.rawValue, "logBytes": logBytes,
+            "id": id.rawValue, "time": now.rawValue, "isBroker": isBroker, "logBytes": logBytes,
             "directories": directories.map(\.json), "certificates": certificates.map(\.json),
             "failingRequests": failingRequests.map(\.json),
+            "failingServices": failingServices.map(\.json),
+            "hangingTransactions": hangingTransactions.map(\.json),
             "slowReplicas": slowReplicas.map(\.json),
             "setAside": setAside.map(\.line).joined(separator: "\n"),
             "tieredPartitions": tieredPartitions.map(\.wireValue),
         ]
+    }
+}
+
+extension NodeResponse {
+    /// Parses the observations that node `id` has returned.
+    package init(observations json: JSONValue, of id: BrokerID) {
+        guard let node = NodeObservations(json), node.id == id else {
+            self = .failed(reason: "the response does not contain valid observations")
+            return
+        }
+        self = .observed(node)
+    }
+
+    /// Parses the responses of the controllers that a broker has relayed.
+    package static func relayed(in json: JSONValue) -> [BrokerID: NodeResponse] {
+        var responses: [BrokerID: NodeResponse] = [:]
+        for element in json.array ?? [] {
+            guard let number = element.integer("id").flatMap({ Int32(exactly: $0) }) else {
+                continue
+            }
+            let id = BrokerID(number)
+            if let reason = element["error"]?.string {
+                responses[id] = .failed(reason: reason)
+            } else if element["isUnsupported"]?.bool == true {
+                responses[id] = .unsupported
+            } else {
+                responses[id] = NodeResponse(observations: element, of: id)
+            }
+        }
+        return responses
+    }
+
+    /// Returns the response of controller `id` as a broker relays it.
+    package func json(of id: BrokerID) -> JSONValue {
+        switch self {
+        case .observed(let node): node.json
+        case .failed(let reason): ["id": id.rawValue, "error": reason]
+        case .unsupported: ["id": id.rawValue, "isUnsupported": true]
+        }
     }
 }
 
@@ -99,6 +144,35 @@ extension FailingRequests {
         [
             "partition": partition.description, "operation": operation.rawValue,
             "durationMs": duration.inMilliseconds, "cause": cause,
+        ]
+    }
+}
+
+extension FailingService {
+    fileprivate init?(_ json: JSONValue) {
+        guard let kind = Kind(rawValue: json["kind"]?.string ?? ""),
+            let duration = json.duration("durationMs"), let cause = json["cause"]?.string
+        else { return nil }
+        self.init(kind: kind, duration: duration, cause: cause)
+    }
+
+    fileprivate var json: JSONValue {
+        ["kind": kind.rawValue, "durationMs": duration.inMilliseconds, "cause": cause]
+    }
+}
+
+extension HangingTransaction {
+    fileprivate init?(_ json: JSONValue) {
+        guard let partition = TopicPartition(parsing: json["partition"]?.string ?? ""),
+            let offset = json.integer("startOffset"), let duration = json.duration("durationMs")
+        else { return nil }
+        self.init(partition: partition, startOffset: Offset(offset), duration: duration)
+    }
+
+    fileprivate var json: JSONValue {
+        [
+            "partition": partition.description, "startOffset": startOffset.rawValue,
+            "durationMs": duration.inMilliseconds,
         ]
     }
 }

@@ -1,10 +1,12 @@
 package import Model
 
-/// The observations that only a node can make of itself. A node returns them in a private tagged field of
-/// DescribeLogDirs. For a broker that runs Apache Kafka, only the log directories are known.
+/// The observations that only a node can make of itself. A broker returns them in a private tagged field of
+/// DescribeLogDirs, and a dedicated controller returns them in the same field of DescribeQuorum.
 package struct NodeObservations: Hashable, Sendable {
     /// The tagged field that requests the observations, and that carries them as JSON in the response.
     package static let tag: UInt32 = 0x4d79
+    /// The tagged field with which a broker relays the observations of the dedicated controllers (decision 0405).
+    package static let controllersTag: UInt32 = 0x4d7a
 
     /// The certificate of a TLS listener.
     package struct Certificate: Hashable, Sendable {
@@ -33,6 +35,10 @@ package struct NodeObservations: Hashable, Sendable {
     }
 
     package let id: BrokerID
+    /// False for a controller without the broker role.
+    package var isBroker = true
+    /// True for a broker that runs Apache Kafka, of which only the log directories are known.
+    package var isKafka = false
     /// The node's wall-clock time.
     package var now: Timestamp
     package var directories: [DirectoryObservation] = []
@@ -40,6 +46,8 @@ package struct NodeObservations: Hashable, Sendable {
     package var logBytes: Int64 = 0
     package var certificates: [Certificate] = []
     package var failingRequests: [FailingRequests] = []
+    package var failingServices: [FailingService] = []
+    package var hangingTransactions: [HangingTransaction] = []
     package var slowReplicas: [SlowReplica] = []
     package var setAside: [SetAsideSummary] = []
     package var tieredPartitions: [TieredPartitionStatus] = []
@@ -99,6 +107,25 @@ package struct FailingRequests: Hashable, Sendable {
         (self.partition, self.operation) = (partition, operation)
         (self.duration, self.cause) = (duration, cause)
     }
+}
+
+/// A failure that clients keep getting from a node, and that does not concern a particular partition.
+package struct FailingService: Hashable, Sendable {
+    package enum Kind: String, CaseIterable, Sendable {
+        /// The node rejects connections because of `max.connections` or `max.connections.per.ip`.
+        case connectionLimit = "connection-limit"
+        /// The node rejects connections because most of its file descriptors are in use.
+        case fileDescriptors = "file-descriptors"
+        /// The node rejects connections because of its memory limit.
+        case memoryLimit = "memory-limit"
+        /// The broker responds that a coordinator is unavailable or is still loading.
+        case coordinator
+    }
+
+    package let kind: Kind
+    package let duration: Duration
+    /// A description of the latest failure.
+    package let cause: String
 }
 
 /// A node's summary of its set-aside, lost, missing or corrupt records that have the same impact (decision 0145).

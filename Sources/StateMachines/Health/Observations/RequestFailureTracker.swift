@@ -1,9 +1,10 @@
 package import Model
 
-/// The record of the partitions whose writes or reads keep failing on a broker, whatever the cause is.
+/// The record of the writes, reads, connections and coordinator requests that keep failing on a node.
 ///
-/// A *streak* is a series of failures of one operation on one partition without a long gap. Clients retry within a
-/// second or two, so a streak ends by itself when their requests succeed, and successful requests need no bookkeeping.
+/// A *streak* is a series of failures of the same kind, such as writes to one partition, without a long gap.
+/// Clients retry their requests, so a streak ends by itself when the requests succeed. Successful requests therefore
+/// need no bookkeeping.
 package struct RequestFailureTracker: Sendable {
     /// The longest gap between two failures of one streak.
     static let gapMax = Duration.seconds(10)
@@ -24,6 +25,7 @@ package struct RequestFailureTracker: Sendable {
     }
 
     private var streaks: [Key: Streak] = [:]
+    private var serviceStreaks: [FailingService.Kind: Streak] = [:]
     /// The high watermark of each partition whose leader has records above it, by the index of the partition's loop.
     private var uncommitted: [Int: [TopicPartition: Offset]] = [:]
 
@@ -39,6 +41,25 @@ package struct RequestFailureTracker: Sendable {
             streaks[key] = Streak(start: streak.start, latest: now, cause: cause)
         } else if streaks[key] != nil || streaks.count < Self.streaksMax {
             streaks[key] = Streak(start: now, latest: now, cause: cause)
+        }
+    }
+
+    /// Records a rejected connection, or a request that found no coordinator.
+    package mutating func recordFailure(
+        of kind: FailingService.Kind, cause: String, at now: Instant
+    ) {
+        let start = serviceStreaks[kind].flatMap { now - $0.latest <= kind.gapMax ? $0.start : nil }
+        serviceStreaks[kind] = Streak(start: start ?? now, latest: now, cause: cause)
+    }
+
+    /// Returns the streaks of rejected connections and of coordinator errors that are still in progress.
+    package func failingServices(at now: Instant) -> [FailingService] {
+        FailingService.Kind.allCases.compactMap { kind in
+            guard let streak = serviceStreaks[kind], now - streak.latest <= kind.gapMax else {
+                return nil
+            }
+            return FailingService(
+                kind: kind, duration: streak.latest - streak.start, cause: streak.cause)
         }
     }
 
@@ -72,4 +93,10 @@ package struct RequestFailureTracker: Sendable {
                 duration: streak.latest - streak.start, cause: streak.cause)
         }.sorted { ($0.partition, $0.operation.rawValue) < ($1.partition, $1.operation.rawValue) }
     }
+}
+
+extension FailingService.Kind {
+    /// The longest gap between two failures of one streak. Clients look for a coordinator about once a second, and two
+    /// failovers must not count as one streak. librdkafka waits for up to 15 s before it connects again.
+    fileprivate var gapMax: Duration { self == .coordinator ? .seconds(3) : .seconds(15) }
 }

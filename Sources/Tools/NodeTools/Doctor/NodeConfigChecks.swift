@@ -12,10 +12,10 @@ enum NodeConfigChecks {
         if voters > 0, voters % 2 == 0 {
             findings.append(
                 HealthFinding(
-                    .warning, "quorum-size",
+                    .warning, configuration: .quorumSize,
                     "An even number of voters tolerates no more failures than one voter fewer.",
                     evidence: "controller.quorum.voters has \(voters)",
-                    remedy: "list \(voters - 1) or \(voters + 1) voters"))
+                    remedies: [.resizeQuorum(from: voters)]))
         }
         let pairs = [
             ("min.insync.replicas", "default.replication.factor"),
@@ -29,11 +29,11 @@ enum NodeConfigChecks {
         where node.isBroker && node.settings.int(least) > node.settings.int(factor) {
             findings.append(
                 HealthFinding(
-                    .warning, "replication-factor",
+                    .warning, configuration: .replicationFactor,
                     "\(least) exceeds the replication factor of new topics.",
                     evidence: "\(least)=\(node.settings.int(least)), "
                         + "\(factor)=\(node.settings.int(factor))",
-                    remedy: "raise \(factor), or lower \(least)"))
+                    remedies: [.raiseReplicationFactor(factor, orLower: least)]))
         }
         return findings
     }
@@ -53,12 +53,11 @@ enum NodeConfigChecks {
             }
             guard hasRemotePeers || isOpen else { return nil }
             return HealthFinding(
-                hasRemotePeers ? .error : .warning, "advertised-listener",
+                hasRemotePeers ? .error : .warning, configuration: .advertisedListener,
                 "The listener \(endpoint.listener) advertises a loopback address, so remote "
                     + "clients cannot connect to it.",
                 evidence: "\(endpoint)",
-                remedy:
-                    "set advertised.listeners to a name that clients and the other nodes resolve")
+                remedies: [.advertiseResolvableName])
         }
     }
 

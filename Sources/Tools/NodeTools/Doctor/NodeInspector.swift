@@ -31,8 +31,9 @@ struct NodeInspector: Sendable {
         }
         var findings = node.warnings.map { warning in
             HealthFinding(
-                .warning, "configuration", "\(warning.name) has no effect in this configuration.",
-                evidence: warning.reason, remedy: "correct it in \(path), or remove it")
+                .warning, configuration: .configuration,
+                "\(warning.name) has no effect in this configuration.",
+                evidence: warning.reason, remedies: [.removeSetting(warning.name)])
         }
         let directoryCheck = checkDirectories(of: node)
         findings += directoryCheck.findings
@@ -54,8 +55,10 @@ struct NodeInspector: Sendable {
 
     static func finding(_ problem: ConfigError) -> HealthFinding {
         HealthFinding(
-            .error, "configuration", "\(problem.name) prevents the node from starting.",
-            evidence: problem.description, remedy: "it must be \(problem.allowed)")
+            .error, configuration: .configuration,
+            "\(problem.name) prevents the node from starting.",
+            evidence: problem.description,
+            remedies: [.correctSetting(problem.name, allowed: problem.allowed)])
     }
 
     /// Checks the settings of the object store, and sends one read request to the store.
@@ -67,8 +70,9 @@ struct NodeInspector: Sendable {
         } catch {
             return [
                 HealthFinding(
-                    .error, "configuration", "\(error.key) prevents the node from starting.",
-                    evidence: error.description, remedy: "correct it in \(path)")
+                    .error, configuration: .configuration,
+                    "\(error.key) prevents the node from starting.",
+                    evidence: error.description, remedies: [.correctSetting(error.key)])
             ]
         }
         return await checkObjectStore(of: settings)
@@ -87,10 +91,10 @@ struct NodeInspector: Sendable {
         let severity: HealthFinding.Severity = error.isRetriable ? .warning : .error
         return [
             HealthFinding(
-                severity, "remote-store", "The object store \(store.url) cannot be read.",
+                severity, configuration: .remoteStore,
+                "The object store \(store.url) cannot be read.",
                 evidence: error.description,
-                remedy:
-                    "check the location in \(path), and run this command with the broker's credentials"
+                remedies: [.checkStoreAsBroker]
             )
         ]
     }
@@ -106,7 +110,7 @@ struct NodeInspector: Sendable {
         var found = DirectoryCheckResult()
         for directory in node.directories.sorted() {
             guard host.fileSystem.exists(directory) else {
-                found.findings.append(unformattedFinding(directory, "it does not exist"))
+                found.findings.append(unformattedFinding(directory, "the directory does not exist"))
                 continue
             }
             checkDirectory(directory, node, &found)
@@ -116,11 +120,10 @@ struct NodeInspector: Sendable {
 
     private func unformattedFinding(_ directory: String, _ evidence: String) -> HealthFinding {
         HealthFinding(
-            .error, "directory", "\(directory) is not formatted: the node will not start.",
+            .error, configuration: .directory,
+            "\(directory) is not formatted: the node will not start.",
             evidence: evidence,
-            remedy:
-                "martlet storage format -t CLUSTER_ID -c \(path) --ignore-formatted, with the id "
-                + "that the other nodes have")
+            remedies: [.mountDisk, .formatDirectories(of: path)])
     }
 
     private func checkDirectory(
@@ -135,25 +138,29 @@ struct NodeInspector: Sendable {
                 if let mismatch {
                     found.findings.append(
                         HealthFinding(
-                            .error, "directory", "\(directory) belongs to another node or cluster.",
-                            evidence: "\(MetaProperties.fileName) of \(directory)", remedy: mismatch
+                            .error, configuration: .directory,
+                            "\(directory) belongs to another node or cluster.",
+                            evidence: mismatch, remedies: [.correctDirectoryOwner]
                         ))
                 }
             } else {
                 found.findings.append(
-                    unformattedFinding(directory, "no \(MetaProperties.fileName) in it"))
+                    unformattedFinding(directory, "the directory has no \(MetaProperties.fileName)")
+                )
             }
         } catch {
             found.findings.append(
                 HealthFinding(
-                    .error, "directory", "\(directory) cannot be read.", evidence: "\(error)",
-                    remedy: "repair the disk, or correct log.dirs"))
+                    .error, configuration: .directory, "\(directory) cannot be read.",
+                    evidence: "\(error)",
+                    remedies: [.mountDisk]))
         }
-        checkFreeSpace(directory, of: node.nodeID, &found)
+        checkFreeSpace(directory, of: node, &found)
     }
 
     private func checkFreeSpace(
-        _ directory: String, of id: BrokerID, _ found: inout DirectoryCheckResult
+        _ directory: String, of configuration: NodeConfiguration,
+        _ found: inout DirectoryCheckResult
     ) {
         do throws(FileError) {
             let bytes = Capacity(
@@ -163,15 +170,16 @@ struct NodeInspector: Sendable {
             let observed = DirectoryObservation(
                 path: directory, state: .online, bytes: bytes,
                 inodes: inodes.map { Capacity(total: $0.total, free: $0.free) })
-            var node = NodeObservations(id: id, now: SystemClock.wall())
-            node.directories = [observed]
+            var node = NodeObservations(id: configuration.nodeID, now: SystemClock.wall())
+            (node.isBroker, node.directories) = (configuration.isBroker, [observed])
             if observed.needsLogSize { node.logBytes = try logSize(in: directory) }
             found.findings += node.diskFindings()
         } catch {
             found.findings.append(
                 HealthFinding(
-                    .warning, "disk-space", "The free disk space could not be determined.",
-                    evidence: error.description, remedy: "check \(directory)"))
+                    .warning, configuration: .directory,
+                    "The free disk space could not be determined.",
+                    evidence: error.description, remedies: [.mountDisk]))
         }
     }
 
@@ -191,26 +199,22 @@ struct NodeInspector: Sendable {
 
     // MARK: Limits
 
-    /// The recommended minimum file descriptor limit, which covers both files and connections.
-    private static let recommendedFileDescriptorLimit = 100_000
-
     private func checkFileDescriptorLimit() -> [HealthFinding] {
         do {
             let limit = try HostProcess.raiseDescriptorLimit()
-            guard limit < Self.recommendedFileDescriptorLimit else { return [] }
+            guard limit < Remedy.descriptorLimitMin else { return [] }
             return [
                 HealthFinding(
-                    .warning, "file-limit", "The file descriptor limit is too low.",
+                    .warning, configuration: .fileLimit, "The file descriptor limit is too low.",
                     evidence: "the hard limit of this process is \(limit)",
-                    remedy:
-                        "raise it to \(Self.recommendedFileDescriptorLimit) or more: LimitNOFILE= of systemd, "
-                        + "ulimit -n -H, or ulimits of the container")
+                    remedies: [.raiseDescriptorLimit])
             ]
         } catch {
             return [
                 HealthFinding(
-                    .warning, "file-limit", "The file descriptor limit could not be read.",
-                    evidence: error.reason, remedy: "check ulimit -n -H")
+                    .warning, configuration: .fileLimit,
+                    "The file descriptor limit could not be read.",
+                    evidence: error.reason, remedies: [.raiseDescriptorLimit])
             ]
         }
     }
@@ -237,9 +241,10 @@ struct NodeInspector: Sendable {
             }
             findings.append(
                 HealthFinding(
-                    .error, "port", "The port of the listener \(endpoint.listener) is in use.",
+                    .error, configuration: .port,
+                    "The port of the listener \(endpoint.listener) is in use.",
                     evidence: "\(address): \(conflictingServer)",
-                    remedy: "stop the process that uses it, or choose another port in listeners"))
+                    remedies: [.freePort]))
         }
         return findings
     }
@@ -305,6 +310,7 @@ struct NodeInspector: Sendable {
                 let context = try LinuxTransport().makeTLSContext(
                     try node.readTLS(of: listener).get())
                 var observed = NodeObservations(id: node.nodeID, now: SystemClock.wall())
+                observed.isBroker = node.isBroker
                 if let expiry = context.expiresAt {
                     observed.certificates = [.init(listener: listener, expiresAt: expiry)]
                 }
@@ -313,8 +319,9 @@ struct NodeInspector: Sendable {
                 problem = error
             }
             return HealthFinding(
-                .error, "certificates", "TLS cannot be set up for the listener \(listener).",
-                evidence: "\(problem)", remedy: "correct ssl.* in \(path), or the files it names")
+                .error, configuration: .certificates,
+                "TLS cannot be set up for the listener \(listener).",
+                evidence: "\(problem)", remedies: [.correctKeyStores])
         }
     }
 
@@ -363,22 +370,23 @@ struct NodeInspector: Sendable {
                 guard let found, let clusterID, found != clusterID else { continue }
                 findings.append(
                     HealthFinding(
-                        .error, "other-cluster", "A controller belongs to another cluster.",
+                        .error, configuration: .otherCluster,
+                        "A controller belongs to another cluster.",
                         evidence:
                             "\(address) belongs to cluster \(found), log.dirs to \(clusterID)",
-                        remedy: "correct the addresses of the controllers, or log.dirs"))
+                        remedies: [.correctControllerAddresses]))
             }
         }
         if !silent.isEmpty {
             let areAllUnreachable = silent.count == others.count
             findings.append(
                 HealthFinding(
-                    areAllUnreachable ? .warning : .note, "controllers",
+                    areAllUnreachable ? .warning : .note, configuration: .controllers,
                     areAllUnreachable
                         ? "No other controller is reachable from this machine."
                         : "\(silent.count) of \(others.count) controllers are unreachable.",
                     evidence: silent.joined(separator: "; "),
-                    remedy: "start them, or check the network path from this machine"))
+                    remedies: [.startControllers([])]))
         }
         return findings
     }

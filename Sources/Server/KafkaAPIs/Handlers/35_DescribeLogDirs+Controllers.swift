@@ -1,0 +1,110 @@
+internal import Bytes
+internal import ClusterMembership
+internal import Configuration
+internal import Health
+internal import KRaftServer
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Raft
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+internal import TextFormats
+internal import Wire
+internal import WireMessages
+
+extension DescribeLogDirsHandler {
+    private typealias ControllerResponse = (id: BrokerID, response: NodeResponse)
+
+    /// The time within which a controller must respond. It is shorter than the timeout of the tools.
+    private static let controllerTimeout = Duration.milliseconds(1_500)
+
+    /// Requests the observations of the dedicated controllers, and relays them to the client (decision 0405). Clients
+    /// can rarely reach a controller listener themselves.
+    ///
+    /// - Parameter subjects: The node IDs of the controllers, separated by commas. If the list is empty, the broker
+    ///   queries every voter that is not a registered broker.
+    static func describeControllers(_ subjects: SharedBytes, _ scope: RequestScope) {
+        let (context, node) = (scope.context, scope.shard.context.node)
+        let requested = Set(
+            String(decoding: subjects.array, as: UTF8.self).split(separator: ",")
+                .compactMap { Int32($0) }.map { BrokerID($0) })
+        scope.withControlPlane { controlPlane in
+            let image = controlPlane.publisher.image
+            let targets = controllerAddresses(controlPlane.quorum.raft.voters, image, node).filter {
+                requested.isEmpty ? image.broker($0.key) == nil : requested.contains($0.key)
+            }.sorted { $0.key < $1.key }
+            let collector = ResultCollector<ControllerResponse>(count: targets.count) { responses in
+                let json = JSONValue.array(responses.map { $0.response.json(of: $0.id) })
+                var response = DescribeLogDirsResponse()
+                response.unknownTaggedFields = [
+                    RawTaggedField(
+                        tag: NodeObservations.controllersTag, data: SharedBytes(utf8: json.text()))
+                ]
+                context.respond(response)
+            }
+            for (index, target) in targets.enumerated() {
+                observeController(target.key, at: target.value, from: node) {
+                    collector.record(index, (target.key, $0))
+                }
+            }
+        }
+    }
+
+    /// Returns the address of each voter. A broker that has only `controller.quorum.bootstrap.servers` does not know
+    /// the voters of a static quorum, and uses the registered controllers instead.
+    private static func controllerAddresses(
+        _ voters: VoterSet, _ image: MetadataImage, _ node: Node
+    )
+        -> [BrokerID: QuorumAddress]
+    {
+        let listeners = node.configuration.controllerListenerNames
+        var addresses: [BrokerID: QuorumAddress] = [:]
+        for voter in voters.voters {
+            addresses[voter.key.id] = VoterSet.address(in: voter.endpoints, listeners: listeners)
+        }
+        guard addresses.isEmpty else { return addresses }
+        for controller in image.allControllers {
+            addresses[controller.id] = controller.endpoints.first {
+                listeners.contains($0.listener)
+            }
+            .map { QuorumAddress(host: $0.host, port: $0.port) }
+        }
+        return addresses
+    }
+
+    /// Queries one controller on a new connection, so that an expired certificate also causes a failure. Call this
+    /// method on the metadata loop.
+    private static func observeController(
+        _ id: BrokerID, at address: QuorumAddress, from node: Node,
+        then completion: @escaping (NodeResponse) -> Void
+    ) {
+        let loop = node.world.metadataLoop
+        let connection = PeerConnection(
+            host: address.host, port: address.port,
+            clientID: "broker-\(node.configuration.nodeID.rawValue)-health", loop: loop,
+            transport: node.world.transport,
+            security: node.controllerSecurity.withExpectedNodeID(id))
+        var request = DescribeQuorumRequest()
+        request.unknownTaggedFields = [RawTaggedField(tag: NodeObservations.tag, data: .empty)]
+        connection.send(request, versions: 0...0, timeout: controllerTimeout) { result in
+            loop.atEndOfIteration { connection.close() }
+            switch result {
+            case .failure(let error): completion(.failed(reason: "\(address): \(error)"))
+            case .success(let response): completion(nodeResponse(in: response, of: id))
+            }
+        }
+    }
+
+    private static func nodeResponse(in response: DescribeQuorumResponse, of id: BrokerID)
+        -> NodeResponse
+    {
+        let field = response.unknownTaggedFields.first { $0.tag == NodeObservations.tag }
+        guard let field else {
+            return response.errorCode == .clusterAuthorizationFailed
+                ? .failed(reason: "the controller does not authorize the broker") : .unsupported
+        }
+        return NodeResponse(observations: JSONValue(bytes: field.data) ?? .null, of: id)
+    }
+}

@@ -1,0 +1,82 @@
+package import Model
+
+/// The remedies that only the log events and the error messages of a node show. An event that has the same cause as a
+/// finding shows the remedies of that finding instead.
+extension Remedy {
+    // MARK: Elections
+
+    private static let waitOverride = "--override controller.quorum.wait.for.all.voters=false"
+
+    package static let discoverControllers = keepingData(
+        "start the controllers, and check controller.quorum.bootstrap.servers; a controller that was formatted "
+            + "again without --initial-controllers is not a voter")
+
+    package static let examineElection = keepingData(
+        "check the other controllers' logs, their disks and the network between them; a controller that was "
+            + "formatted again may respond without being able to vote")
+
+    package static func startVoters(_ ids: [BrokerID]) -> Remedy {
+        .keepingData(
+            "start voter \(brokerIDList(ids)), or read the log of a voter that is already running")
+    }
+
+    package static let recoverFromNewestMetadata = discarding(
+        "the metadata changes that the chosen copy lacks",
+        "if a majority of the controllers has lost its metadata, stop the node that has the newest metadata and "
+            + "plan a recovery; for a broker's copy, add --from with its log directory",
+        run: "martlet storage recover-quorum -c FILE --dry-run")
+
+    package static let electWithoutMetadata = discarding(
+        "the topics of any existing cluster",
+        "to form a new cluster, start the available voters once with \(waitOverride)")
+
+    package static let joinNewCluster = discarding(
+        "all records and metadata of this node",
+        "to join the new cluster instead, empty this node's directories and format them")
+
+    // MARK: Connections
+
+    package static let checkAdvertisedListener = keepingData(
+        "check advertised.listeners of the unreachable broker, the network path to that address and its firewall rules"
+    )
+
+    package static let checkOtherNodes = keepingData(
+        "check that the other nodes are running and that the network reaches them")
+
+    package static let checkPeerAddresses = keepingData(
+        "if the mismatch persists, check DNS, advertised.listeners and controller.quorum.voters")
+
+    package static let checkKeySetURL = keepingData(
+        "check the URL, and the ssl.truststore options in the listener's JAAS configuration")
+
+    package static let openMetricsListener = keepingData(
+        "to export the series of topics and groups, set metrics.listener")
+
+    // MARK: Dynamic configs
+
+    package static let reopenListener = keepingData(
+        "correct the cause, and set any dynamic config of the broker, which then opens the listener again"
+    )
+
+    package static let correctDynamicConfigs = keepingData("correct or delete the dynamic configs")
+
+    package static let checkConfigReferences = keepingData(
+        "check the files and host names that the configs refer to")
+
+    // MARK: Storage
+
+    package static let verifyReplicas = keepingData(
+        "check the disk, and compare the replicas", run: "martlet verify")
+
+    package static let stopSettingAside = discarding(
+        "the records that would be set aside", "set log.set.aside.retention.ms=0")
+
+    package static let restartAndRebuildRemoteIndex = keepingData(
+        "restart the brokers one at a time, and then rebuild the list of remote segments from the bucket",
+        run: "martlet tiered-storage repair --config FILE")
+
+    package static let raiseLeaderEpochs = discarding(
+        "the metadata changes that the surviving copy lacks",
+        "stop a controller and plan a recovery of the quorum, which raises the leader epochs",
+        run: "martlet storage recover-quorum -c FILE --dry-run")
+}
