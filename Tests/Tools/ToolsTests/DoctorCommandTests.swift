@@ -34,7 +34,7 @@ struct DoctorTests {
     }
 
     static func observations(of id: BrokerID, setAside: [SetAsideSummary] = [])
-        -> ClusterObservations.NodeResponse
+        -> NodeResponse
     {
         var node = NodeObservations(id: id, now: 100_000)
         node.setAside = setAside

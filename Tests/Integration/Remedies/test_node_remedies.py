@@ -1,0 +1,367 @@
+"""Follows the remedies for brokers, controllers and replicas."""
+
+import asyncio
+import base64
+import json
+import pathlib
+import shutil
+import uuid
+
+import pytest
+from confluent_kafka import Producer
+
+from support.clients.raw_client import RawClient
+from support.cluster import Cluster, Node, run
+from support.explain_scenarios import SMALL
+from support.quorum import Quorum
+from support.remedies import RECORDS, TIMEOUT, RemedyCase, ends, poll, preloaded
+from support.security.certificates import encrypt
+from support.security.logins import PASSWORDS, LoginCluster
+from support.storage.set_aside import entries
+from support.tcp_proxy import StallingProxy
+
+pytestmark = pytest.mark.deferrable
+
+
+def configure(cluster, **settings):
+    for node in cluster.nodes.values():
+        node.write_config(**{**SMALL, **settings})
+    return cluster
+
+
+class Replicated(RemedyCase):
+    """Three brokers, and three dedicated controllers in a dynamic quorum."""
+
+    @classmethod
+    def make_cluster(cls):
+        cluster = configure(Quorum(brokers=3), replica_fetch_max_bytes=10_000)
+        variables = preloaded(cluster, "slow_calls", MARTLET_SLOW_CALLS=cluster.directory)
+        cluster.nodes[3].prefix = ["env", *map("=".join, variables.items())]
+        return cluster
+
+    def add_broker(self, number, node_id):
+        """Starts a further broker, which the cluster forgets when the test ends."""
+        listeners = f"PLAINTEXT://127.0.0.1:{self.cluster.port(number)}"
+        own = {**self.cluster.common(number), "listeners": listeners, "node.id": node_id}
+        node = Node(self.cluster, number, {**self.nodes[1].properties, **own})
+        run("storage", "format", "-t", self.cluster.cluster_id, "-c", node.config)
+        node.start()
+        self.addCleanup(node.kill)
+        return node
+
+    def follower_controller(self):
+        return min(set(self.cluster.first) - {self.cluster.leader()})
+
+
+class Brokers(Replicated):
+    @ends("fenced-broker", "under-replicated", "leaderless", "below-min-isr", "writes-failing")
+    def test_starting_a_killed_broker_restores_its_partitions(self):
+        self.create("alone", "3")
+        self.write("alone")
+        self.create("strict", "1:3", "min.insync.replicas=2")
+        self.nodes[3].kill()
+        self.keep_writing("strict")
+
+        def start(explanation):
+            self.assertIn("start broker 3", explanation)
+            self.start(3)
+
+        found = self.follow("start broker 3|fix the other findings of the broker", then=start)
+        # No other broker could take the replicas of the topic `ledger`.
+        self.assertNotIn("decommission", found["fenced-broker"]["remedy"])
+        self.assert_records("alone")
+        self.tool("topics", "--delete", "--topic", "alone")
+
+    @ends("fenced-broker")
+    def test_decommissioning_a_lost_broker_moves_its_replicas(self):
+        lost = self.add_broker(4, node_id=4)
+        lost.wait_ready(TIMEOUT)
+        self.create("moved", "4:1")
+        self.write("moved")
+        lost.kill()
+        self.follow("copy its replicas to the other brokers")
+        self.assert_records("moved")
+
+    @ends("duplicate-broker-id")
+    def test_stopping_the_second_process_ends_a_duplicate_id(self):
+        self.follow("stop the second process", by=self.add_broker(5, node_id=2).kill)
+
+    @ends("advertised-listener")
+    def test_correcting_an_advertised_listener_makes_the_broker_reachable(self):
+        self.restart(2, advertised_listeners=f"PLAINTEXT://127.0.0.1:{self.cluster.port(9)}")
+        correct = self.nodes[2].properties["listeners"]
+        self.follow("set advertised.listeners of broker 2", by=lambda: self.restart(2, advertised_listeners=correct))
+
+    @ends("slow-replica")
+    def test_repairing_a_slow_disk_returns_its_replicas_to_the_isr(self):
+        self.create("busy", "1:2:3", "min.insync.replicas=2")
+        self.keep_writing("busy")
+        delay = pathlib.Path(self.cluster.directory, "sync")
+        delay.write_text("500")
+        self.follow("check the disk's health", by=delay.unlink)
+
+    @ends("replication-factor", "min-insync-replicas", "unclean-election")
+    def test_the_commands_for_risky_topic_settings_end_their_findings(self):
+        self.tool("topics", "--delete", "--if-exists", "--topic", "strict|busy")
+        self.create("risky", "1")
+        self.write("risky")
+        self.follow("add replicas to each", "replication-factor")
+        self.tool("configs", "--alter", "--topic", "risky", "--add-config", "min.insync.replicas=3")
+        self.follow("lower min.insync.replicas", "min-insync-replicas")
+        self.tool("configs", "--alter", "--topic", "risky", "--add-config", "unclean.leader.election.enable=true")
+        self.follow("turn the setting off", "unclean-election")
+        self.assert_records("risky")
+
+    @ends("leaderless", "set-aside")
+    def test_the_records_that_an_unclean_election_discards_can_be_restored(self):
+        self.create("payments", "3:2")
+        self.write("payments", RECORDS[:10])
+        self.nodes[2].terminate(TIMEOUT)
+        self.write("payments", RECORDS[10:])
+        self.nodes[3].terminate(TIMEOUT)
+        self.start(2)
+        self.follow("elect another replica", "leaderless", discards=True)
+        self.start(3)
+        [entry] = poll(lambda: entries(self.nodes[3], "payments"), "the set-aside entry")
+        selection = ["-c", self.nodes[3].config, "--id", entry["id"]]
+
+        def restore(listing):
+            self.assertIn(entry["id"], listing)
+            self.tool("set-aside", "restore", *selection, "--topic", "payments")
+            run("set-aside", "discard", *selection)
+
+        self.follow("list the entries on the machine of broker 3", then=restore, FILE=self.nodes[3].config)
+        self.assert_records("payments")
+
+    def set_throttle(self, rate):
+        rates = f"leader.replication.throttled.rate={rate},follower.replication.throttled.rate={rate}"
+        for broker in "123":
+            self.tool("configs", "--alter", "--broker", broker, "--add-config", rates)
+
+    @ends("follower-behind", "reassignment")
+    def test_raising_the_throttle_lets_followers_catch_up(self):
+        throttles = "leader.replication.throttled.replicas=*", "follower.replication.throttled.replicas=*"
+        self.create("throttled", "1:3,1:2", *throttles)
+        self.set_throttle(1_000)
+        self.nodes[3].terminate(TIMEOUT)
+        for partition in 0, 1:
+            self.produce("throttled", 10_000, partition, Producer({**self.client, "batch.num.messages": 50}))
+        self.start(3)
+        plan = pathlib.Path(self.cluster.directory, "plan.json")
+        move = {"topic": "throttled", "partition": 1, "replicas": [1, 3]}
+        plan.write_text(json.dumps({"version": 1, "partitions": [move]}))
+        self.tool("reassign-partitions", "--execute", "--reassignment-json-file", str(plan))
+        view = "explain", "topic", "throttled", "--observe", "1"
+        self.follow("raise leader.replication.throttled.rate", by=lambda: self.set_throttle(10**9), view=view)
+
+    @ends("clock-skew")
+    def test_synchronizing_the_clocks_ends_a_clock_skew(self):
+        self.variables = preloaded(self.cluster, "shifted_clock", MARTLET_CLOCK_SHIFT="60")
+        self.follow("synchronize both clocks", by=lambda: setattr(self, "variables", None))
+
+
+class Controllers(Replicated):
+    @ends("quorum-majority")
+    def test_starting_a_killed_controller_restores_the_redundancy_of_the_quorum(self):
+        number = self.follower_controller()
+        self.nodes[number].kill()
+        self.follow(f"start or resume node {number}", by=lambda: self.start(number))
+
+    @ends("quorum-majority", "broker-down", "leader-unreachable", "stalled-follower")
+    def test_starting_the_nodes_that_are_down_restores_a_lost_quorum(self):
+        self.create("orders", "3:1")
+        self.write("orders")
+        for number in 11, 12, 13, 3:
+            self.nodes[number].kill()
+
+        def start_all():
+            for number in 11, 12, 13, 3:
+                self.nodes[number].start()
+
+        self.follow("start or resume node 3, 11, 12, 13|start broker 3", by=start_all)
+        self.assert_records("orders")
+
+    @ends("voter-replaced")
+    def test_a_controller_with_a_new_disk_becomes_a_voter_again(self):
+        node = self.nodes[13]
+        node.kill()
+        shutil.rmtree(node.properties["log.dirs"])
+        self.cluster.start_new_voter(13)
+        found = self.follow("remove the old voter and add the node again", FILE=node.config)
+        self.assertIn("One more failure will stop the quorum.", found["voter-replaced"]["what"])
+
+    @ends("quorum-size")
+    def test_adding_a_third_controller_ends_the_note_about_an_even_quorum(self):
+        number = self.follower_controller()
+        self.cluster.remove(number)
+        self.follow("run three controllers", by=lambda: self.cluster.add(number))
+
+    @ends("voter-behind")
+    def test_a_voter_that_does_not_catch_up_is_reported_until_it_is_repaired(self):
+        number, status = self.follower_controller(), self.cluster.status()
+        directory = uuid.UUID(bytes=base64.urlsafe_b64decode(self.cluster.voters()[number] + "=="))
+        self.nodes[number].kill()
+        # The test takes the place of a controller that fetches the same offset again and again.
+        client = self.enterContext(RawClient(self.cluster.controller_port(int(status["LeaderId"])), timeout=TIMEOUT))
+        epoch = int(status["LeaderEpoch"])
+        partition = {
+            "Partition": 0,
+            "CurrentLeaderEpoch": epoch,
+            "FetchOffset": int(status["HighWatermark"]),
+            "LastFetchedEpoch": epoch,
+            "PartitionMaxBytes": 1,
+            "ReplicaDirectoryId": directory.bytes,
+        }
+        topics = [{"TopicId": uuid.UUID(int=1).bytes, "Partitions": [partition]}]
+        is_stuck = [True]
+        self.repeat(lambda: is_stuck and client.call("Fetch", 17, ReplicaState={"ReplicaId": number}, Topics=topics))
+        self.create("later", "1:2")
+        self.follow(f"read the log of node {number}", by=lambda: (is_stuck.clear(), self.start(number)))
+
+
+class ControllerProxy(StallingProxy):
+    """A proxy that can close all new connections, and that can hold back the requests of broker 2."""
+
+    is_refusing = is_isolating = False
+
+    async def send(self, data, writer, sent):
+        # Each request contains the client ID of its sender.
+        while self.is_isolating and (b"broker-2" in data or b"raft-client-2" in data):
+            await asyncio.sleep(0.05)
+        await super().send(data, writer, sent)
+
+    async def forward(self, reader, writer, port):
+        if self.is_refusing:
+            return writer.close()
+        await super().forward(reader, writer, port)
+
+
+class LongSessions(RemedyCase):
+    """Two brokers that the controller does not fence for ten minutes. The controller is behind a proxy."""
+
+    @classmethod
+    def make_cluster(cls):
+        cluster = configure(
+            Quorum(brokers=2, controllers=1, static=True),
+            broker_session_timeout_ms=600_000,
+            replica_lag_time_max_ms=600_000,
+            offsets_topic_replication_factor=1,
+        )
+        address = f"127.0.0.1:{cluster.controller_port(12)}"
+        configure(cluster, controller_quorum_voters=f"11@{address}", controller_quorum_bootstrap_servers=address)
+        cluster.nodes[11].write_config(advertised_listeners=f"CONTROLLER://{address}")
+        cls.proxy = ControllerProxy({cluster.controller_port(12): cluster.controller_port(11)})
+        return cluster
+
+    @classmethod
+    def stop_cluster(cls):
+        if cls.cluster:
+            cls.proxy.stop()
+        super().stop_cluster()
+
+    @ends("silent-broker", "leader-unreachable", "stalled-follower")
+    def test_restarting_a_frozen_broker_restores_its_partitions(self):
+        self.create("orders", "2:1")
+        self.write("orders")
+        self.nodes[2].pause()
+        self.follow("check the process of broker 2", by=lambda: (self.nodes[2].kill(), self.start(2)))
+        self.assert_records("orders")
+
+    @ends("isolated-broker")
+    def test_repairing_the_network_to_the_controller_ends_the_isolation_of_a_broker(self):
+        self.proxy.is_isolating = True
+        self.follow("check the network from broker 2", by=lambda: delattr(self.proxy, "is_isolating"))
+
+    @ends("controller-unknown")
+    def test_a_controller_that_accepts_no_new_connections_is_not_reported_as_healthy(self):
+        self.proxy.is_refusing = True
+        self.follow("open new connections to controller 11", by=lambda: delattr(self.proxy, "is_refusing"))
+
+    @ends("topics-unknown")
+    def test_a_network_that_drops_large_responses_hides_the_topics_until_it_is_repaired(self):
+        self.create("wide", ",".join(["1"] * 150))
+        proxy = StallingProxy({self.cluster.port(9): self.cluster.port(1)})
+        self.addCleanup(proxy.stop)
+        proxy.limit, self.servers = 3_000, f"127.0.0.1:{self.cluster.port(9)}"
+        self.follow("check the network path to the brokers", by=lambda: delattr(proxy, "limit"))
+        self.tool("topics", "--delete", "--topic", "wide")
+
+    @ends("coordinator-unavailable")
+    def test_restoring_the_leader_of_the_offsets_partition_restores_the_coordinator(self):
+        self.commit("billing", "ledger", len(RECORDS))
+        coordinator = Cluster.leader(self.cluster, "__consumer_offsets", 0)
+        self.nodes[coordinator].terminate(TIMEOUT)
+        view = "explain", "group", "billing", "--observe", "1"
+        self.follow("restore the leader of __consumer_offsets-0", by=lambda: self.start(coordinator), view=view)
+
+
+class Certificates(RemedyCase):
+    """A broker and a dedicated controller that use mutual TLS."""
+
+    @classmethod
+    def make_cluster(cls):
+        cluster = configure(Quorum(brokers=1, controllers=1))
+        cls.certificates = encrypt(cluster)
+        return cluster
+
+    @property
+    def options(self):
+        return ["--command-config", self.certificates.properties("admin")]
+
+    @property
+    def client(self):
+        return {**super().client, **self.certificates.librdkafka("admin")}
+
+    @ends("certificate-expiry")
+    def test_a_broker_loads_a_renewed_certificate_without_a_restart(self):
+        keystore = self.certificates.make("node-1", days=3)
+        self.restart(1)
+        found = self.follow("load it without a restart", by=lambda: self.certificates.make("node-1"), KEYSTORE=keystore)
+        self.assertEqual(found["certificate-expiry"]["severity"], "warning")
+        self.assertIsNotNone(found["certificate-expiry"]["deadline"])
+
+    def renew_controller(self):
+        self.certificates.make("node-11")
+        self.restart(11)
+
+    @ends("certificate-expiry")
+    def test_the_expiring_certificate_of_a_dedicated_controller_is_reported_until_it_is_renewed(self):
+        self.certificates.make("node-11", days=3)
+        self.restart(11)
+        found = self.follow("key store of controller 11", by=self.renew_controller)
+        self.assertIsNotNone(found["certificate-expiry"]["deadline"])
+
+    @ends("certificate-expiry", "quorum-majority")
+    def test_a_quorum_that_an_expired_certificate_has_stopped_needs_no_recovery(self):
+        self.certificates.make("node-11", days=0)
+        self.restart(11)
+        found = self.follow("renew the key stores", by=self.renew_controller)
+        self.assertNotIn("recover-quorum", found["quorum-majority"]["remedy"])
+
+
+class Permissions(RemedyCase):
+    """A cluster with ACLs, which the user `bob` examines."""
+
+    user = "ann"
+
+    @classmethod
+    def make_cluster(cls):
+        authorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+        return LoginCluster(1, **SMALL, super_users="User:node;User:ann", authorizer_class_name=authorizer)
+
+    @property
+    def options(self):
+        return ["--command-config", self.cluster.properties(self.user)]
+
+    @property
+    def client(self):
+        login = {"sasl.mechanism": "PLAIN", "sasl.username": "ann", "sasl.password": PASSWORDS["ann"]}
+        return {**super().client, "security.protocol": "SASL_PLAINTEXT", **login}
+
+    def allow(self, operation, *resource):
+        self.cluster.tool("acls", "--add", "--allow-principal", "User:bob", "--operation", operation, *resource)
+
+    @ends("quorum-unknown", "broker-unknown")
+    def test_the_named_permissions_let_a_user_observe_the_whole_cluster(self):
+        self.user = "bob"
+        self.follow("Describe permission on the cluster", by=lambda: self.allow("Describe", "--cluster"))
