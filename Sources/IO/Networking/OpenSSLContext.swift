@@ -84,6 +84,11 @@ final class TLSConfigSnapshot: @unchecked Sendable {
         let expiry = unsafe ctls_earliest_expiry(context)
         if expiry >= 0 { expiresAt = Timestamp(expiry * 1_000) }
         if settings.verifiesOwnCertificate, unsafe ctls_verify_own_certificate(context) == 0 {
+            if let expiresAt, expiresAt <= SystemClock.wall() {
+                throw TLSError(
+                    "ssl.keystore: this node's certificate, or a certificate that has signed it, has expired. Write "
+                        + "a renewed certificate to the key store. The node's data is intact.")
+            }
             throw TLSError(
                 "ssl.truststore: the trust store does not trust this node's own certificate, so "
                     + "nodes with these settings would reject each other. Add the CA that signed "
