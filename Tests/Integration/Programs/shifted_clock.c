@@ -9,3 +9,9 @@ int clock_gettime(clockid_t clock, struct timespec *time) {
     if (result == 0 && clock == CLOCK_REALTIME) time->tv_sec += atol(getenv("MARTLET_CLOCK_SHIFT"));
     return result;
 }
+
+time_t time(time_t *result) {
+    struct timespec now;
+    clock_gettime(CLOCK_REALTIME, &now);
+    return result ? (*result = now.tv_sec) : now.tv_sec;
+}

@@ -28,6 +28,8 @@ class Requests(RemedyCase):
         return Cluster(
             1,
             **{**SMALL, "transaction_state_log_replication_factor": 3},
+            share_coordinator_state_topic_replication_factor=1,
+            share_coordinator_state_topic_min_isr=1,
             transaction_max_timeout_ms=1_000,
             transaction_abort_timed_out_transaction_cleanup_interval_ms=1_000,
             transaction_partition_verification_enable="false",

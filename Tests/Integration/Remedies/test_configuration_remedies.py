@@ -8,9 +8,10 @@ import unittest
 import pytest
 
 from support.cluster import BINARY, PORT_BASE, Cluster
+from support.connect.databases import eventually
 from support.json_output import document
 from support.remedies import TIMEOUT, ends, paste
-from support.security.certificates import Certificates
+from support.security.certificates import Certificates, encrypt
 
 pytestmark = pytest.mark.deferrable
 
@@ -79,6 +80,13 @@ class ConfigurationFile(unittest.TestCase):
         certificates = Certificates(os.path.join(self.cluster.directory, "certificates"))
         settings = {"listener.security.protocol.map": "PLAINTEXT:PLAINTEXT,CONTROLLER:SSL", **certificates.node("node")}
         self.follow("the files that these settings name", settings, by=lambda: certificates.make("node"))
+
+    @ends("certificates")
+    def test_renewing_an_expired_certificate_lets_a_listener_use_tls(self):
+        certificates = encrypt(self.cluster)
+        certificates.make("node-1", days=0)
+        eventually(lambda: "has expired" in str(self.findings("certificates")), "the expiry")
+        self.follow("the files that these settings name", by=lambda: certificates.make("node-1"))
 
     @ends("port")
     def test_choosing_another_port_ends_a_conflict(self):

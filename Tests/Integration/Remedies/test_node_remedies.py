@@ -3,9 +3,11 @@
 import asyncio
 import base64
 import json
+import os
 import pathlib
 import shutil
 import uuid
+from unittest import mock
 
 import pytest
 from confluent_kafka import Producer
@@ -331,12 +333,16 @@ class Certificates(RemedyCase):
         found = self.follow("key store of controller 11", by=self.renew_controller)
         self.assertIsNotNone(found["certificate-expiry"]["deadline"])
 
-    @ends("certificate-expiry", "quorum-majority")
-    def test_a_quorum_that_an_expired_certificate_has_stopped_needs_no_recovery(self):
-        self.certificates.make("node-11", days=0)
-        self.restart(11)
+    @ends("certificate-expiry")
+    def test_the_expired_certificate_of_a_dedicated_controller_is_an_error_until_it_is_renewed(self):
+        # A node does not start with an expired certificate, so this certificate is valid for 30 more seconds.
+        yesterday = preloaded(self.cluster, "shifted_clock", MARTLET_CLOCK_SHIFT=str(30 - 86_400))
+        self.nodes[11].terminate(TIMEOUT)
+        with mock.patch.dict(os.environ, yesterday):
+            self.certificates.make("node-11", days=1)
+        self.start(11)
         found = self.follow("renew the key stores", by=self.renew_controller)
-        self.assertNotIn("recover-quorum", found["quorum-majority"]["remedy"])
+        self.assertEqual(found["certificate-expiry"]["severity"], "error")
 
 
 class Permissions(RemedyCase):

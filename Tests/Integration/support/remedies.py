@@ -230,4 +230,7 @@ class RemedyCase(Explaining, unittest.TestCase):
 
     def exported_severity(self, check):
         running = [node for node in self.nodes.values() if node.process and node.process.poll() is None]
-        return max(sum(select(parse(node.metrics()), "martlet_health_check", check=check)) for node in running)
+        # Without a running controller, a broker cannot distinguish a lost quorum from its own isolation.
+        names = [check, "isolated-broker"] if check == "quorum-majority" else [check]
+        pages = [parse(node.metrics()) for node in running]
+        return max(sum(select(page, "martlet_health_check", check=name)) for page in pages for name in names)
