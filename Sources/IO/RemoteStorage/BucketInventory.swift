@@ -19,7 +19,7 @@ public struct ListedSegment: Hashable, Sendable {
 public struct BucketInventory: Sendable {
     /// The segments in the order of the listing, which sorts the segments of a partition by start offset.
     public private(set) var segments: [ListedSegment] = []
-    /// The keys that belong to no segment, except for the key of the owner object.
+    /// The keys that do not belong to a segment. The list omits the key of the owner object.
     public private(set) var foreignKeys: [String] = []
 
     /// - Parameter objects: The objects in the order of their keys.

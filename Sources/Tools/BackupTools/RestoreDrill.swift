@@ -15,7 +15,7 @@ internal import ToolKit
 /// `martlet backup drill`: restores a point into a temporary cluster, and compares that cluster with the source cluster
 /// through ordinary clients. The drill changes neither the backup nor the source cluster.
 struct RestoreDrill {
-    /// One of the two clusters.
+    /// The connection to the source cluster or to the temporary cluster.
     private struct Side {
         let client: ClientConfiguration
         let admin: Admin
@@ -167,7 +167,7 @@ struct RestoreDrill {
         }
     }
 
-    /// Compares the offsets of the groups with the point, because the groups of the source cluster have moved on.
+    /// Compares the offsets of the groups with the point, because the source cluster has newer committed offsets.
     private func compareGroups(of point: RestorePoint, in restored: Side) async throws(ToolFailure)
         -> [String]
     {

@@ -27,7 +27,7 @@ package struct ChainReport: Sendable {
 
 extension BackupLocation {
     /// Rebuilds the state after an object, by applying all manifests from the preceding checkpoint on. The result also
-    /// has the error of the first damaged object among these objects, if the state does not depend on that object.
+    /// has the error of the first damaged object, if the state could be rebuilt without that object.
     func state(
         after manifest: ObjectManifest, of chain: ChainListing,
         then: @escaping Completion<(state: BackupState, damage: ObjectDamage?)>
@@ -194,7 +194,7 @@ extension BackupLocation {
         examine(failures: 0)
     }
 
-    /// The number of unreadable objects at the end of a chain that are tried one by one.
+    /// The number of unreadable objects at the end of a chain that are tried before the binary search starts.
     private static let linearStepsMax = 16
 
     /// Finds the time of the newest restore point that precedes the object `name` and all missing objects of its chain.

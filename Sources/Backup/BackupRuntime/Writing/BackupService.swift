@@ -10,7 +10,7 @@ internal import Ports
 /// and a new chain starts. The current chain continues until the new chain has its first restore point, so there is no
 /// period without restore points. A new chain also starts if an object of the current chain is damaged (decision 0366).
 package final class BackupService {
-    /// The longest pause between two chains that replace damaged chains. The pause limits the load on the cluster if
+    /// The longest delay before a new chain replaces a damaged chain. The delay limits the load on the cluster if
     /// the store damages every chain.
     private static let healingPauseMax = Duration.hours(1)
 

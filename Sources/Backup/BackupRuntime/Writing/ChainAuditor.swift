@@ -98,7 +98,7 @@ final class ChainAuditor {
                 cursor?.last = object.manifest
                 then(object.chunks.reduce(0) { $0 + $1.batches.count })
             } catch {
-                // This backup has written the object, so another format or another key is damage too.
+                // This backup has written the object, so a different format or encryption key also counts as damage.
                 guard error.kind == .other else {
                     stop()
                     return onFinding(.damaged(name(sequence), error))

@@ -239,8 +239,8 @@ extension SourceCluster {
     }
 
     /// Finds the topics that the backup is not allowed to describe, which the brokers omit from the list of all topics.
-    /// A request for a topic by name reveals the denial. The names come from the ACLs, and a further name stands for
-    /// the topics that no ACL mentions.
+    /// A Metadata request that names such a topic fails with an authorization error. This method requests the names in
+    /// the ACLs, and also `unmentionedTopic`, which represents the topics that no ACL mentions.
     private func findHiddenTopics(into reading: Reading, then: @escaping () -> Void) {
         var patterns: [Identifier: String] = [
             Self.unmentionedTopic: "the topics that no ACL allows"

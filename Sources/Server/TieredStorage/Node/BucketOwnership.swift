@@ -10,8 +10,8 @@ internal import Replicas
 internal import ServerCore
 internal import Synchronization
 
-/// The check that this broker belongs to the cluster that owns the prefix (decision 0370). The first cluster that has
-/// segments writes the *owner object*.
+/// The check that this broker belongs to the cluster that owns the key prefix in the bucket (decision 0370). The
+/// *owner object* names that cluster. The first cluster that uploads a segment creates the owner object.
 ///
 /// The broker reads the owner object before every upload and deletion, because another cluster may have taken over the
 /// prefix, or an empty store may have replaced the real store after a file system was unmounted.
@@ -45,7 +45,7 @@ final class BucketOwnership: Sendable {
         state.withLock { if case .owned(let owner) = $0 { owner } else { nil } }
     }
 
-    /// The reason why the latest check has shown that this broker does not belong to the owner, or nil.
+    /// The reason why this broker does not belong to the owner, or nil if no check has denied the ownership.
     var denial: (reason: BucketOwner.Denial, failure: RemoteLogFailure)? {
         state.withLock {
             if case .denied(let reason, let failure) = $0 { (reason, failure) } else { nil }

@@ -179,8 +179,8 @@ final class RemoteReadCache: Sendable {
 
     /// Returns the number of bytes to download ahead of a reader that has read `sequentialBytes` without a seek.
     ///
-    /// A reader that stops therefore wastes at most a quarter of the bytes that it has read. Concurrent readers
-    /// converge to equal shares of half the cache, because their unread records lower the result.
+    /// The result is at most a quarter of `sequentialBytes`, which limits the waste if the reader stops. The unread
+    /// records of all readers lower the result, so concurrent readers converge to equal shares of half the cache.
     func readAheadBytes(after sequentialBytes: Int, now: Instant) -> Int {
         min(sequentialBytes / 4, bytesMax / 2 - unreadBytes(now: now), bytesMax / 4, 64 << 20)
     }

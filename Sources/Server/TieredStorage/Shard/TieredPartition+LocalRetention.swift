@@ -11,9 +11,9 @@ internal import ServerCore
 /// The deletion of local segments that are uploaded. A replica first checks that the bucket still has their objects
 /// (decision 0371).
 extension TieredPartition {
-    /// The time for which a replica on a full disk waits for that check.
+    /// The time for which a replica on a full disk waits for the store to confirm that the objects exist.
     private static let fullDiskTimeout = Duration.seconds(2)
-    /// The divisor of the local size that one pass frees on a disk that is low on space.
+    /// On a disk that is low on space, each pass frees the size of the local log divided by this number.
     private static let lowSpaceDivisor: Int64 = 4
 
     func applyLocalRetention() {
@@ -90,7 +90,8 @@ extension TieredPartition {
         }
     }
 
-    /// True if the latest check has failed or is overdue, without showing that an object is missing.
+    /// True if the store has not responded to the latest check in time, or has returned an error other than a missing
+    /// object.
     private var isStoreUnreachable: Bool {
         guard let failure = confirming.failure else {
             return confirming.isRunning

@@ -49,7 +49,7 @@ final class TieredPartition {
     var reloading = Activity()
     /// The check that the bucket has the objects of the local segments that are due for deletion.
     var confirming = Activity()
-    /// The time at which that check sent its latest request.
+    /// The time at which the check in `confirming` sent its latest request to the store.
     var confirmationTime = Instant.zero
     /// True once an elected replica has searched the bucket for segments that the metadata lacks.
     var hasDiscoveredSegments = false

@@ -15,7 +15,7 @@ struct SegmentDeletion {
     private static let segmentsMax = 32
 
     let segments: [RemoteSegmentMetadata]
-    /// True for the second step.
+    /// True if this is the second step, which removes the objects. False if this step writes the deletion marks.
     let removesObjects: Bool
     private let name: RemotePartitionName
     private let service: RemoteLogService
@@ -37,7 +37,7 @@ struct SegmentDeletion {
     ) {
         let list = service.metadata[name.key]
         let unmarked = due.filter { list?.isMarked($0) != true }
-        // The oldest segment selects the step.
+        // The objects are removed if the oldest due segment already has its deletion mark.
         removesObjects = due.first?.id != unmarked.first?.id
         let selected = removesObjects ? due.filter { list?.isMarked($0) == true } : unmarked
         segments = Array(selected.prefix(Self.segmentsMax))

@@ -13,7 +13,7 @@ internal import Telemetry
 ///
 /// Such segments exist if the topic was attached to the bucket, or if the log and the metadata have both lost records.
 final class SegmentDiscovery {
-    /// The time for which a replica that has a history waits for the store's first response.
+    /// The time for which a replica that has records or indexed segments waits for the store's first response.
     private static let listingTimeout = Duration.seconds(3)
     private static let objectsMax = 3_000_000
     /// The number of manifests that are read concurrently. Their segments share one append to the metadata topic.
@@ -137,7 +137,7 @@ final class SegmentDiscovery {
                 .error, "remoteSegmentNotIndexed", peer: "partition", ["cause": error])
             return []
         case .success(let segment) where segment.lastEpoch > leaderEpoch:
-            // A copy of the cluster does not follow the owner's later elections.
+            // The owner has uploaded this segment after an election that a copy of the cluster has not seen.
             if service.ownership.denial?.reason == .otherAddresses || context.isBucketReadOnly {
                 return []
             }

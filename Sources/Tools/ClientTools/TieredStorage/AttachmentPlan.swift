@@ -1,10 +1,10 @@
 internal import Model
 internal import RemoteStorage
 
-/// The decision which topics of a bucket `martlet tiered-storage attach` creates.
+/// The topics of a bucket that `martlet tiered-storage attach` creates, and the reasons why the command must stop.
 struct AttachmentPlan {
     private(set) var attachments: [TopicAttachment] = []
-    /// The lines that describe what the cluster receives.
+    /// The lines of output that list the offsets of each partition and the skipped topics.
     private(set) var report: [String] = []
     /// The reasons why nothing may be attached, each with its remedy.
     private(set) var obstacles: [String] = []

@@ -27,7 +27,8 @@ struct IndexRepair {
     }
 
     /// Returns the segments that the repair adds: the segments that fill `gaps`, and the segments whose deletion the
-    /// owner must complete. The leader still has the records of the other segments, or has given up these records.
+    /// owner must complete. The other segments are not needed, because their records are in the leader's local log or
+    /// below the log start offset.
     static func selected(among unindexed: [StoredTopic.Segment], gaps: [Range<Offset>])
         -> [StoredTopic.Segment]
     {

@@ -112,7 +112,7 @@ package enum TieredStorageCommand: Tool {
             let foreign = inventory.foreignKeys
             print(
                 foreign.prefix(Self.foreignKeysMax).map {
-                    "The object \($0) is ignored, because it is no segment."
+                    "The object \($0) is ignored, because it does not belong to a segment."
                 })
             if foreign.count > Self.foreignKeysMax {
                 print(["\(foreign.count - Self.foreignKeysMax) more such objects are ignored."])

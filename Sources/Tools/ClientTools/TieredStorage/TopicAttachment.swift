@@ -15,7 +15,7 @@ struct TopicAttachment {
     private static let epochGap: Int32 = 100_000
     private static let indexingTimeout = Duration.minutes(10)
     private static let pollInterval = Duration.milliseconds(200)
-    /// The bucket does not store topic configs. These configs delete no record.
+    /// The configs of an attached topic. The bucket does not store the original configs, so retention is unlimited.
     private static let configs = [
         ConfigSetting("remote.storage.enable", "true"), ConfigSetting("cleanup.policy", "delete"),
         ConfigSetting("retention.ms", "-1"), ConfigSetting("retention.bytes", "-1"),
