@@ -195,12 +195,11 @@ let sources: KeyValuePairs<String, [Target]> = [
     "Sources/Tools": [
         module("ToolKit", uses: "ClientSetup", "Diagnostics", "Metadata", "TimeFormats"),
         module("AdminTools", uses: "Balancing", "LogStorage", "ToolKit", for: .size),
-        module(
-            "ClientTools", uses: "LogStorage", "ObjectStore", "RegistryClient", "RemoteLogMetadata",
-            "RemoteStorage", "ToolKit"),
+        module("TieredBucket", uses: "ObjectStore", "RemoteStorage", "ToolKit", for: .size),
+        module("ClientTools", uses: "LogStorage", "RegistryClient", "TieredBucket"),
         module("StorageTools", uses: "QuorumRecovery", "RegistryServer", "ToolKit", for: .size),
-        module("BackupTools", uses: "BackupRuntime", "ObjectStore", "StorageTools", for: .size),
-        module("NodeTools", uses: "BackupTools", "Balancing", "RemoteStorage", for: .size),
+        module("BackupTools", uses: "BackupRuntime", "StorageTools", "TieredBucket", for: .size),
+        module("NodeTools", uses: "BackupTools", "Balancing", for: .size),
         module(
             "Tools", uses: "AdminTools", "ClientTools", "MartletConnect", "NodeTools", "WebConsole",
             for: .size),

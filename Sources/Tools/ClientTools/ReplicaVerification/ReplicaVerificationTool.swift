@@ -1,6 +1,7 @@
 internal import ClientRuntime
 internal import Diagnostics
 internal import Model
+internal import TieredBucket
 package import ToolKit
 
 /// The `martlet verify` tool, which checks that the replicas of each partition hold the same records. It replaces

@@ -1,5 +1,6 @@
 internal import Model
 internal import RemoteStorage
+internal import TieredBucket
 
 /// The topics of a bucket that `martlet tiered-storage attach` creates, and the reasons why the command must stop.
 struct AttachmentPlan {

@@ -5,6 +5,7 @@ internal import Model
 internal import Platform
 internal import RemoteLogMetadata
 internal import RemoteStorage
+internal import TieredBucket
 internal import ToolKit
 
 /// The repair of `__remote_log_metadata` from the manifests in the bucket (decision 0372).

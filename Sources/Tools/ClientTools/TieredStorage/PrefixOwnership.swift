@@ -5,6 +5,7 @@ internal import ObjectAccess
 internal import Ports
 internal import RemoteLogMetadata
 internal import RemoteStorage
+internal import TieredBucket
 internal import ToolKit
 
 /// A tool's view of the owner of a bucket's prefix (decision 0370).

@@ -7,6 +7,7 @@ internal import Ports
 internal import ProducerState
 internal import RemoteLogMetadata
 internal import RemoteStorage
+internal import TieredBucket
 internal import ToolKit
 
 /// The part of `martlet verify` that downloads the remote segments of tiered partitions and checks them.

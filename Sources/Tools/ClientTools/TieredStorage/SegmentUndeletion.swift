@@ -4,6 +4,7 @@ internal import Platform
 internal import Ports
 internal import RemoteStorage
 internal import Synchronization
+internal import TieredBucket
 internal import ToolKit
 
 /// The copying of deleted segments, which are still in their grace period, to the keys of a new topic (decision 0371).

@@ -4,6 +4,7 @@ internal import Model
 internal import Platform
 internal import Ports
 internal import RemoteStorage
+internal import TieredBucket
 package import ToolKit
 
 /// The `martlet sweep` tool, which lists the orphaned objects of tiered storage and deletes them on request.

@@ -3,6 +3,7 @@ internal import Diagnostics
 internal import Model
 internal import Ports
 internal import RemoteStorage
+internal import TieredBucket
 package import ToolKit
 
 /// The `martlet tiered-storage` tool, which recovers tiered topics from their bucket (decisions 0370 to 0372).

@@ -3,6 +3,7 @@ internal import Model
 internal import Platform
 internal import RemoteLogMetadata
 internal import RemoteStorage
+internal import TieredBucket
 internal import ToolKit
 internal import Wire
 internal import WireMessages

@@ -1,39 +1,39 @@
-internal import Model
+package import Model
 internal import ObjectAccess
-internal import Ports
-internal import RemoteLogMetadata
-internal import RemoteStorage
-internal import ToolKit
+package import Ports
+package import RemoteLogMetadata
+package import RemoteStorage
+package import ToolKit
 
 /// The segments that a bucket has for one topic ID, according to its listing and its manifests (decision 0372).
-struct StoredTopic {
-    struct Segment: Sendable {
-        let listed: ListedSegment
-        let metadata: RemoteSegmentMetadata
+package struct StoredTopic {
+    package struct Segment: Sendable {
+        package let listed: ListedSegment
+        package let metadata: RemoteSegmentMetadata
 
-        var partition: Int32 { listed.name.partition }
+        package var partition: Int32 { listed.name.partition }
     }
 
-    let name: Identifier
-    let id: TopicID
+    package let name: Identifier
+    package let id: TopicID
     /// The intact segments in the order of the listing, including the segments that have a deletion mark.
-    var segments: [Segment] = []
+    package var segments: [Segment] = []
     /// One sentence for each segment that has a manifest but cannot be read.
-    var damage: [String] = []
+    package var damage: [String] = []
     /// The keys of the objects that belong to a segment without a manifest. An interrupted upload leaves such objects.
     var unfinishedKeys: [String] = []
 
     /// The name and the ID of the topic, for messages.
-    var label: String { "\(name) (\(id))" }
+    package var label: String { "\(name) (\(id))" }
 
     /// Returns the segments of each partition in ascending order of start offset, with the lowest partition first.
-    func partitions(where isIncluded: (Segment) -> Bool) -> [(number: Int32, segments: [Segment])] {
+    package func partitions(where isIncluded: (Segment) -> Bool) -> [(number: Int32, segments: [Segment])] {
         Dictionary(grouping: segments.filter(isIncluded), by: \.partition)
             .map { (number: $0.key, segments: $0.value) }.sorted { $0.number < $1.number }
     }
 
     /// Splits the segments of one partition at each offset that no segment contains.
-    static func runs(of segments: [Segment]) -> [(offsets: Range<Offset>, segments: [Segment])] {
+    package static func runs(of segments: [Segment]) -> [(offsets: Range<Offset>, segments: [Segment])] {
         var runs: [(offsets: Range<Offset>, segments: [Segment])] = []
         for segment in segments {
             let offsets = segment.metadata.offsets
@@ -49,7 +49,7 @@ struct StoredTopic {
     }
 
     /// The lines that report the objects which are not part of an intact segment.
-    var findings: [String] {
+    package var findings: [String] {
         damage.map { "\(label): \($0)" }
             + unfinishedKeys.map {
                 "\(label): The object \($0) is ignored, because it has no manifest."
@@ -63,7 +63,7 @@ extension Bucket {
     private static let concurrentReads = 10
 
     /// Lists all objects with the configured key prefix.
-    func listObjects() async throws(ToolFailure) -> [ObjectSummary] {
+    package func listObjects() async throws(ToolFailure) -> [ObjectSummary] {
         do {
             return try await request {
                 $0.listAll(prefix: manager.keys.prefix, countLimit: Self.objectsMax, completion: $1)
@@ -74,7 +74,7 @@ extension Bucket {
     }
 
     /// Reads the manifests of `listed`, and returns the topics sorted by name and ID.
-    func readTopics(of listed: [ListedSegment]) async throws(ToolFailure) -> [StoredTopic] {
+    package func readTopics(of listed: [ListedSegment]) async throws(ToolFailure) -> [StoredTopic] {
         var topics: [String: StoredTopic] = [:]
         for start in stride(from: 0, to: listed.count, by: Self.concurrentReads) {
             let batch = Array(listed[start...].prefix(Self.concurrentReads))

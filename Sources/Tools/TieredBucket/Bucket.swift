@@ -3,21 +3,21 @@ internal import Model
 internal import ObjectAccess
 internal import ObjectStore
 internal import Platform
-internal import Ports
-internal import RemoteStorage
+package import Ports
+package import RemoteStorage
 internal import TextFormats
-internal import ToolKit
+package import ToolKit
 
 /// A tool's connection to the remote storage that a broker's configuration file specifies.
-struct Bucket: Sendable {
-    typealias StoreCompletion<Value> = @Sendable (Result<Value, ObjectStorageError>) -> Void
+package struct Bucket: Sendable {
+    package typealias StoreCompletion<Value> = @Sendable (Result<Value, ObjectStorageError>) -> Void
 
     private static let attemptsMax = 4
     private static let retryBackoff = Duration.seconds(1)
 
-    let manager: RemoteStorageManager
+    package let manager: RemoteStorageManager
 
-    init(configFile path: String, on host: ToolContext) throws(ToolFailure) {
+    package init(configFile path: String, on host: ToolContext) throws(ToolFailure) {
         let properties = try host.nodeProperties(ofFile: path)
         let settings: RemoteStorageSettings
         do { settings = try RemoteStorageSettings(properties: properties.values) } catch {
@@ -36,7 +36,7 @@ struct Bucket: Sendable {
     }
 
     /// Runs an operation of the manager, and repeats the operation after a retriable error.
-    func perform<Value: Sendable>(
+    package func perform<Value: Sendable>(
         _ start: (RemoteStorageManager, @escaping RemoteStorageManager.Completion<Value>) -> Void
     ) async throws(RemoteStorageError) -> Value {
         var attempts = 0
@@ -52,7 +52,7 @@ struct Bucket: Sendable {
     }
 
     /// Sends a request to the object store, and repeats the request after a retriable error.
-    func request<Value: Sendable>(
+    package func request<Value: Sendable>(
         _ start: (any ObjectStorage, @escaping StoreCompletion<Value>) -> Void
     ) async throws(RemoteStorageError) -> Value {
         try await perform { manager, completion in
