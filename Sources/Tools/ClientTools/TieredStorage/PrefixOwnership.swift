@@ -55,18 +55,22 @@ struct PrefixOwnership {
 
     /// Throws unless the cluster may change the bucket.
     func require() async throws(ToolFailure) {
-        guard let denial = try await denial(by: readOwner()) else { return }
+        let owner = try await readOwner()
+        let dispute = owner?.isDisputed == true ? "Another cluster disputes the ownership of \(url)." : nil
+        guard let denial = try await denial(by: owner) ?? dispute else { return }
         throw .failed(
             "\(denial) Correct --config or --bootstrap-server, or run martlet tiered-storage take-over."
         )
     }
 
-    /// Forbids the brokers to change the bucket. Throws if the cluster is the owner, whose uploads would stop.
+    /// Returns true if the owner object names this cluster, and the cluster may change the bucket.
+    func isOwner() async throws(ToolFailure) -> Bool {
+        guard let owner = try await readOwner() else { return false }
+        return try await denial(by: owner) == nil
+    }
+
+    /// Forbids the brokers to change the bucket.
     func makeReadOnly() async throws(ToolFailure) {
-        if let owner = try await readOwner(), try await denial(by: owner) == nil {
-            throw .failed(
-                "This cluster owns \(url), so it cannot attach it read-only. Use --as-owner.")
-        }
         try await change(.set(BucketOwner.readOnlyConfigName, "true"))
     }
 

@@ -201,12 +201,22 @@ package enum TieredStorageCommand: Tool {
                 return false
             }
             guard !isDryRun else { return true }
-            if arguments.has("as-owner") {
-                try await ownership.takeOver()
-            } else {
-                try await ownership.makeReadOnly()
+            let (isOwner, takesOver) = (try await ownership.isOwner(), arguments.has("as-owner"))
+            guard takesOver || !isOwner else {
+                throw .failed(
+                    "This cluster owns \(bucket.manager.store.url), so it cannot attach it read-only. Use --as-owner."
+                )
             }
-            try await create(plan.attachments)
+            // The take-over is the last step, so that the former owner keeps the bucket if a topic cannot be attached.
+            if !isOwner { try await ownership.makeReadOnly() }
+            do throws(ToolFailure) {
+                try await create(plan.attachments)
+            } catch {
+                guard case .failed(let cause) = error else { throw error }
+                let state = isOwner ? "" : " This cluster does not change the bucket, and has not taken it over."
+                throw .failed("\(cause)\(state) Run the command again to attach the remaining topics.")
+            }
+            if takesOver, !isOwner { try await ownership.takeOver() }
             print([
                 "Attached \(counted(plan.attachments.count, "topic")) with unlimited retention. The bucket does not "
                     + "store topic configs, or the partitions that have no segment."
