@@ -14,6 +14,14 @@ public struct BucketOwner: Hashable, Sendable {
         case outdatedMetadata
     }
 
+    /// The first renewal after the start of a broker. That broker may belong to a copy of the cluster, because a copy
+    /// with the same addresses looks like the original cluster after a restart (decision 0411).
+    private struct StartRenewal: Hashable, Sendable {
+        /// The token before the renewal, or an empty string if the owner had no token yet.
+        let replacedToken: String
+        let token: String
+    }
+
     /// The cluster-wide config that lists the tokens which the cluster has issued, with the newest token last.
     public static let tokensConfigName = "remote.log.storage.owner.tokens"
     /// The broker setting that forbids all changes of the bucket.
@@ -23,6 +31,7 @@ public struct BucketOwner: Hashable, Sendable {
     private static let renewalInterval = Duration.minutes(5)
     /// The minimum number of tokens that the config keeps, so that a late write of the object fences no broker.
     private static let tokensMin = 16
+    private static let startRenewalsMax = 64
 
     public let clusterID: String
     /// The token, or nil before the first renewal.
@@ -33,6 +42,11 @@ public struct BucketOwner: Hashable, Sendable {
     public var metadataOffset = Offset.none
     /// The time at which the token was issued.
     public var renewalTime = Timestamp(0)
+    /// True if another cluster may be the original, and the owner may be a copy of that cluster. The owner then deletes
+    /// no segments until an operator has chosen the owner.
+    public var isDisputed = false
+    /// The latest renewals after the start of a broker, oldest first.
+    private var startRenewals: [StartRenewal] = []
 
     public init(clusterID: String) { self.clusterID = clusterID }
 
@@ -48,6 +62,12 @@ public struct BucketOwner: Hashable, Sendable {
             case "address": addresses.append(value)
             case "offset": metadataOffset = Offset(Int64(value) ?? -1)
             case "time": renewalTime = Timestamp(Int64(value) ?? 0)
+            case "disputed": isDisputed = true
+            case "start":
+                let replaced = String(value.prefix { $0 != ":" })
+                startRenewals.append(
+                    StartRenewal(
+                        replacedToken: replaced, token: String(value.dropFirst(replaced.count + 1))))
             default: continue
             }
         }
@@ -57,6 +77,8 @@ public struct BucketOwner: Hashable, Sendable {
         var lines = [clusterID] + addresses.map { "address=\($0)" }
         if let token { lines.append("token=\(token)") }
         lines += ["offset=\(metadataOffset.rawValue)", "time=\(renewalTime.rawValue)"]
+        lines += startRenewals.map { "start=\($0.replacedToken):\($0.token)" }
+        if isDisputed { lines.append("disputed=true") }
         return lines.joined(separator: "\n") + "\n"
     }
 
@@ -80,6 +102,38 @@ public struct BucketOwner: Hashable, Sendable {
         // A time in the future means that a clock is wrong, and must not suspend the renewals.
         return token == nil || metadataOffset < changeOffset || age >= Self.renewalInterval
             || age <= .zero - Self.renewalInterval
+    }
+
+    /// Returns true if the token was issued after a broker had started at the metadata offset `startOffset`.
+    public func isRenewed(since startOffset: Offset) -> Bool {
+        token != nil && metadataOffset >= startOffset
+    }
+
+    /// Replaces the token.
+    ///
+    /// - Parameters:
+    ///   - offset: The offset of the cluster metadata when the new token was issued.
+    ///   - startOffset: The metadata offset at which the renewing broker has started.
+    public mutating func renew(
+        token new: String, issuedAt offset: Offset, startOffset: Offset, now: Timestamp
+    ) {
+        if !isRenewed(since: startOffset) {
+            let renewal = StartRenewal(replacedToken: token ?? "", token: new)
+            startRenewals = Array((startRenewals + [renewal]).suffix(Self.startRenewalsMax))
+        }
+        (token, metadataOffset, renewalTime) = (new, offset, now)
+    }
+
+    /// Returns true if the owner may be a copy of the fenced cluster that has these tokens. That is the case if the
+    /// owner has started with a token of the fenced cluster, and the two clusters have had different tokens since then.
+    public func mayBeCopy(ofClusterWith tokens: [String]) -> Bool {
+        startRenewals.contains { renewal in
+            // A list with fewer than `tokensMin` tokens still has the first token that its cluster has issued.
+            let sharesStart =
+                renewal.replacedToken.isEmpty
+                ? tokens.count < Self.tokensMin : tokens.contains(renewal.replacedToken)
+            return sharesStart && !tokens.contains(renewal.token)
+        }
     }
 
     /// Returns the oldest of `tokens` if the list has grown too long. The result never contains the owner's token.

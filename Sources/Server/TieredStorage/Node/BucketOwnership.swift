@@ -22,7 +22,7 @@ final class BucketOwnership: Sendable {
     private enum State {
         case unknown
         case owned(BucketOwner)
-        case denied(BucketOwner.Denial, RemoteLogFailure)
+        case denied(BucketOwner.Denial, RemoteLogFailure, by: BucketOwner)
     }
 
     /// The maximum number of uploaded segments whose existence the broker checks if the store has no owner object.
@@ -33,6 +33,7 @@ final class BucketOwnership: Sendable {
     private let store: any ObjectStorage
     private let key: String
     private let state = Mutex(State.unknown)
+    private let isProbationOver = Mutex(false)
 
     init(of storage: RemoteStorageManager, metadata: RemoteMetadataStore) {
         (self.storage, self.metadata) = (storage, metadata)
@@ -46,11 +47,28 @@ final class BucketOwnership: Sendable {
     }
 
     /// The reason why this broker does not belong to the owner, or nil if no check has denied the ownership.
-    var denial: (reason: BucketOwner.Denial, failure: RemoteLogFailure)? {
+    var denial: (reason: BucketOwner.Denial, failure: RemoteLogFailure, owner: BucketOwner)? {
         state.withLock {
-            if case .denied(let reason, let failure) = $0 { (reason, failure) } else { nil }
+            guard case .denied(let reason, let failure, let owner) = $0 else { return nil }
+            return (reason, failure, owner)
         }
     }
+
+    /// The failure that reports that another cluster disputes the ownership of this cluster, or nil.
+    var dispute: RemoteLogFailure? {
+        guard confirmedOwner?.isDisputed == true else { return nil }
+        return RemoteLogFailure(
+            .foreignBucket,
+            "Two clusters with the same ID and the same addresses use \(store.url), and either may be a copy of "
+                + "the other, so no segment is deleted. Stop the copy, or set \(BucketOwner.readOnlyConfigName)=true "
+                + "on the copy. Then run martlet tiered-storage take-over for the original cluster.")
+    }
+
+    /// True while this broker may belong to a copy of the cluster, and must not delete segments (decision 0411).
+    var areDeletionsSuspended: Bool { !isProbationOver.withLock { $0 } || dispute != nil }
+
+    /// Records that an original cluster has had enough time to dispute the ownership since this broker started.
+    func endProbation() { isProbationOver.withLock { $0 = true } }
 
     /// Checks the owner object. `completion` runs on the loop of `context`, and receives nil if this broker may change
     /// the bucket.
@@ -82,7 +100,7 @@ final class BucketOwnership: Sendable {
         store.readWhole(key, sizeLimit: BucketOwner.sizeMax, completion: resume)
     }
 
-    /// Replaces the owner object. The caller must have confirmed the ownership directly before.
+    /// Replaces the owner object. The caller must have read the owner object directly before.
     func replace(
         with owner: BucketOwner, in context: ShardContext, _ completion: @escaping Completion
     ) {
@@ -167,7 +185,7 @@ final class BucketOwnership: Sendable {
             .foreignBucket,
             "\(finding), so this broker neither uploads nor deletes segments.")
         failure.time = context.loop.wallTime
-        state.withLock { $0 = .denied(denial, failure) }
+        state.withLock { $0 = .denied(denial, failure, by: owner) }
         return failure
     }
 }

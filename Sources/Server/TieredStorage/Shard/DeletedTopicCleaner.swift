@@ -68,9 +68,7 @@ final class DeletedTopicCleaner {
     }
 
     private func deletion(of key: PartitionKey) -> SegmentDeletion? {
-        guard let list = service.metadata[key], isGone(key.topicID), !context.isDeletionHeld else {
-            return nil
-        }
+        guard let list = service.metadata[key], isGone(key.topicID) else { return nil }
         let rank = context.image.allBrokers.count {
             $0.id < context.nodeID && $0.isMartlet && !$0.isFenced
         }
@@ -82,7 +80,8 @@ final class DeletedTopicCleaner {
         } else {
             due = rank == 0 ? list.segments.filter { $0.state == .deleteStarted } : []
         }
-        let ready = SegmentDeletion.omittingGracePeriods(due, in: list, context: context)
+        let ready = SegmentDeletion.readySegments(
+            among: due, in: list, service: service, context: context)
         guard !ready.isEmpty else { return nil }
         return SegmentDeletion(
             ready, of: RemotePartitionName(topic: list.topic, key: key), service: service,

@@ -177,9 +177,8 @@ extension TieredPartition {
 
     /// Returns the segments whose deletion can take its next step now.
     func segmentsToDelete() -> [RemoteSegmentMetadata] {
-        guard !context.isDeletionHeld, !context.isBucketReadOnly else { return [] }
-        return SegmentDeletion.omittingGracePeriods(
-            unneededSegments(), in: remoteLog().list, context: context)
+        SegmentDeletion.readySegments(
+            among: unneededSegments(), in: remoteLog().list, service: service, context: context)
     }
 
     private func unneededSegments() -> [RemoteSegmentMetadata] {
@@ -294,7 +293,9 @@ extension TieredPartition {
         let uploadFailure = copying.failure ?? confirming.failure ?? denial
         status.copyFailure = metadataLoss ?? loading.failure ?? uploadFailure
         status.readFailure = readFailure
-        status.deleteFailure = deleting.failure ?? recordingLogStart.failure
+        var dispute = service.ownership.dispute
+        dispute?.time = context.loop.wallTime
+        status.deleteFailure = deleting.failure ?? recordingLogStart.failure ?? dispute
         if partition.isWaitingToLead {
             let bucketFailure = isLoaded ? nil : checkingBucket.failure
             status.leaderStartFailure = recovering.failure ?? bucketFailure ?? loading.failure

@@ -21,11 +21,14 @@ struct SegmentDeletion {
     private let service: RemoteLogService
     private let context: ShardContext
 
-    /// Returns `due` without the segments whose objects must still stay in the bucket.
-    static func omittingGracePeriods(
-        _ due: [RemoteSegmentMetadata], in list: RemoteSegmentList, context: ShardContext
+    /// Returns the segments among `due` whose deletion can take its next step now.
+    static func readySegments(
+        among due: [RemoteSegmentMetadata], in list: RemoteSegmentList, service: RemoteLogService,
+        context: ShardContext
     ) -> [RemoteSegmentMetadata] {
-        guard !due.isEmpty else { return [] }
+        guard !due.isEmpty, !context.isDeletionHeld, !context.isBucketReadOnly,
+            !service.ownership.areDeletionsSuspended
+        else { return [] }
         let (delay, now) = (context.brokerSettings.remoteDeleteDelay, context.loop.wallTime)
         return due.filter { !list.isInGracePeriod($0, of: delay, at: now) }
     }
