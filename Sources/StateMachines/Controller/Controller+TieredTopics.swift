@@ -1,3 +1,4 @@
+internal import Configuration
 internal import InternalRecords
 internal import Metadata
 internal import Model
@@ -10,9 +11,10 @@ extension Controller {
     /// The highest first leader epoch of an attached topic, which leaves enough epochs for its elections.
     private static let attachedEpochMax = LeaderEpoch(Int32.max / 2)
 
-    /// The cluster-wide configs that the legacy AlterConfigs keeps if a client omits them.
+    /// The configs that the legacy AlterConfigs keeps if a client omits them.
     static let tieredStorageStateConfigs = [
         deletedTopicsConfig, "remote.log.storage.owner.tokens", "remote.log.storage.read.only",
+        RestoreSettings.boundaryName,
     ]
 
     private var deletedTieredTopics: [String] {

@@ -24,6 +24,15 @@ public struct RemoteSegmentList: Sendable {
 
     public init(topic: Identifier) { self.topic = topic }
 
+    /// Creates a list of completely uploaded segments.
+    public init(topic: Identifier, uploaded: [RemoteSegmentMetadata]) {
+        self.topic = topic
+        for var segment in uploaded {
+            segment.state = .copyFinished
+            _ = add(segment)
+        }
+    }
+
     /// Returns the segments that end at or above `offset`, and possibly some earlier segments.
     public func segments(reaching offset: Offset) -> ArraySlice<RemoteSegmentMetadata> {
         segments[firstIndex(startingAbove: max(offset, .zero) - spanMax)...]

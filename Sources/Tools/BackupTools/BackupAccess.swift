@@ -126,15 +126,17 @@ package struct BackupAccess: Sendable {
     /// Returns the verdict on a restore of the whole point. If objects are missing, this method reads all manifests to
     /// find the offsets that these objects had.
     ///
-    /// - Parameter readsChunks: Whether to read all records, so that the verdict also covers corrupt objects.
-    func verdict(on source: LocatedPoint, readsChunks: Bool = false) async throws(ToolFailure)
+    /// - Parameters:
+    ///   - readsChunks: Whether to read all records, so that the verdict also covers corrupt objects.
+    ///   - starts: The first offset that the restore reads from the backup, if earlier records stay in tiered storage.
+    func verdict(on source: LocatedPoint, readsChunks: Bool = false, starts: [LogID: Offset] = [:]) async throws(ToolFailure)
         -> RestoreVerdict
     {
         var verdict = RestoreVerdict(source.point)
         let missing = source.chain.missingObject?.sequence ?? .max
         guard readsChunks || source.sequences.contains(missing) else { return verdict }
         verdict.lostRanges = try await read(
-            RestoreSelection(source.point.partitions, of: source.point), in: source.sequences,
+            RestoreSelection(source.point.partitions, of: source.point, restored: starts), in: source.sequences,
             of: source.chain, readsChunks: readsChunks)
         return verdict
     }

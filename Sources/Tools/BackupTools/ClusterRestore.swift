@@ -4,11 +4,13 @@ internal import Bytes
 internal import ClientRuntime
 internal import Configuration
 internal import InternalRecords
+internal import LogStorage
 package import Model
 internal import Platform
 internal import Ports
 package import StorageTools
 internal import TextFormats
+package import TieredBucket
 package import ToolKit
 
 /// The restore of a whole cluster, which fills and formats the directories of one node at a time.
@@ -16,6 +18,7 @@ package struct ClusterRestore: Sendable {
     private let backup: BackupAccess
     private let source: LocatedPoint
     private let plan: RestorePlan
+    private var attachment: RestoreAttachment?
     private let arguments: Arguments
     private let host: ToolContext
     /// The cluster ID that the user has chosen, or nil to use the ID of the plan.
@@ -23,16 +26,22 @@ package struct ClusterRestore: Sendable {
 
     /// Finds the restore point that `arguments` select, prints its verdict, and plans the new cluster. Throws if the
     /// point has a loss that `arguments` do not accept.
+    ///
+    /// - Parameter bucket: The bucket in which the uploaded records of tiered topics stay, or nil to restore all
+    ///   records to the disks.
     package init(
-        url: String, brokers: Set<BrokerID>, replicationFactor: Int? = nil, _ arguments: Arguments,
+        url: String, brokers: Set<BrokerID>, replicationFactor: Int? = nil, attaching bucket: Bucket? = nil,
+        _ arguments: Arguments,
         on host: ToolContext
     ) async throws(ToolFailure) {
         (self.arguments, self.host) = (arguments, host)
         backup = try BackupAccess(url: url, arguments, on: host)
         source = try await backup.findPoint(arguments)
+        if let bucket { attachment = try await RestoreAttachment(source, in: backup, bucket: bucket) }
         do {
             plan = try RestorePlan(
-                source.point, brokers: brokers, replicationFactor: replicationFactor)
+                source.point, brokers: brokers, replicationFactor: replicationFactor,
+                attachedEpochs: attachment?.firstEpochs ?? [:])
         } catch {
             throw .failed(error.description)
         }
@@ -45,9 +54,24 @@ package struct ClusterRestore: Sendable {
                 "Warning: The unknown config \(config.name) of \(config.resourceName) is not restored."
             )
         }
-        let verdict = try await backup.verdict(on: source)
+        let verdict = try await backup.verdict(
+            on: source, starts: attachment?.localStarts.mapValues(\.offset) ?? [:])
         verdict.print(to: host.output)
+        for line in tieringReport { host.output.line(line) }
+        host.output.flush()
         try await backup.requireAcceptance(of: verdict, arguments)
+    }
+
+    /// The lines that state where the records of the tiered topics are after the restore.
+    private var tieringReport: [String] {
+        if let attachment { return attachment.report }
+        let names = source.point.tieredTopics.map { $0[0].log.partition.topic }
+        guard !names.isEmpty else { return [] }
+        return [
+            "The source cluster used tiered storage for \(names.joined(separator: ", ")). This restore writes all "
+                + "records to the disks, and does not enable tiered storage. `martlet restore --attach` leaves the "
+                + "uploaded records in the bucket."
+        ]
     }
 
     /// The ID of the new cluster.
@@ -58,9 +82,10 @@ package struct ClusterRestore: Sendable {
 
     /// The first records of the new cluster's metadata log.
     private var metadataRecords: [MetadataRecord] {
-        let records = plan.metadataRecords().filter {
+        var records = plan.metadataRecords().filter {
             if case .config(let config) = $0 { config.isSupported } else { true }
         }
+        records += (attachment?.configs ?? []).map(MetadataRecord.config)
         let identity = ConfigRecord(
             resourceType: ConfigRecord.brokerResource, resourceName: "",
             name: RestoreSettings.planName, value: "\(time.iso8601)/\(plan.clusterID)")
@@ -76,7 +101,7 @@ package struct ClusterRestore: Sendable {
             nodeID: formatter.nodeID, logDirectories: logDirectories,
             metadataDirectory: formatter.metadataDirectory, on: host.fileSystem)
         do {
-            return try NodeRestore(plan, from: source, in: backup.location, into: directories)
+            return try NodeRestore(plan, from: source, in: backup.location, into: directories, localStarts: attachment?.localStarts ?? [:])
         } catch {
             throw .failed(error.description)
         }

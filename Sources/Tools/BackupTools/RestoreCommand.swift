@@ -2,6 +2,7 @@ internal import Configuration
 internal import Model
 internal import StorageTools
 internal import TextFormats
+internal import TieredBucket
 package import ToolKit
 
 /// `martlet restore`: fills a node's directories from a backup, or restores topics into a running cluster.
@@ -18,6 +19,10 @@ package enum RestoreCommand: Tool {
                 "brokers", .value("id,..."),
                 "The node IDs of all brokers of the new cluster. Default: the voters, if this node is "
                     + "a broker and a voter."),
+            Flag(
+                "attach",
+                "Leave the uploaded records of tiered topics in the bucket that --config names, instead of "
+                    + "restoring them to the disks. The new cluster does not change the bucket."),
         ] + StorageTool.flags.filter { formatFlagNames.contains($0.name) }
     private static let formatFlagNames = [
         "cluster-id", "standalone", "initial-controllers", "no-initial-controllers",
@@ -64,8 +69,10 @@ package enum RestoreCommand: Tool {
                 "--replication-factor cannot exceed the number of brokers, which is \(brokers.count)."
             )
         }
+        let attaches = arguments.has("attach")
+        let bucket = attaches ? try Bucket(configFile: try arguments.required("config"), on: host) : nil
         var restore = try await ClusterRestore(
-            url: url, brokers: brokers, replicationFactor: factor, arguments, on: host)
+            url: url, brokers: brokers, replicationFactor: factor, attaching: bucket, arguments, on: host)
         restore.chosenClusterID = arguments.value("cluster-id")
         formatter.clusterID = restore.clusterID
         let hasOtherNodes =
@@ -83,7 +90,8 @@ package enum RestoreCommand: Tool {
         if hasOtherNodes {
             let list = brokers.sorted().map { String($0.rawValue) }.joined(separator: ",")
             host.output.line(
-                "Restore every other node with: --time \(restore.time.iso8601) --brokers \(list)")
+                "Restore every other node with: --time \(restore.time.iso8601) --brokers \(list)"
+                    + (attaches ? " --attach" : ""))
         }
         return ExitCode.success
     }

@@ -48,6 +48,14 @@ package struct StoredTopic {
         return runs
     }
 
+    /// Returns the segment at whose end a partition continues. After an unclean election, the segment with the highest
+    /// leader epoch can end below a discarded segment.
+    package static func newest(among segments: [Segment]) -> Segment? {
+        segments.max {
+            ($0.metadata.lastEpoch, $0.metadata.endOffset) < ($1.metadata.lastEpoch, $1.metadata.endOffset)
+        }
+    }
+
     /// The lines that report the objects which are not part of an intact segment.
     package var findings: [String] {
         damage.map { "\(label): \($0)" }
@@ -62,11 +70,11 @@ extension Bucket {
     /// The number of manifests that are read concurrently.
     private static let concurrentReads = 10
 
-    /// Lists all objects with the configured key prefix.
-    package func listObjects() async throws(ToolFailure) -> [ObjectSummary] {
+    /// Lists all objects whose keys start with `prefix`. The default is the configured key prefix.
+    package func listObjects(prefix: String? = nil) async throws(ToolFailure) -> [ObjectSummary] {
         do {
             return try await request {
-                $0.listAll(prefix: manager.keys.prefix, countLimit: Self.objectsMax, completion: $1)
+                $0.listAll(prefix: prefix ?? manager.keys.prefix, countLimit: Self.objectsMax, completion: $1)
             }
         } catch {
             throw .failed("The bucket cannot be read: \(error.description)")

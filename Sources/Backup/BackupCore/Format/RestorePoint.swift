@@ -16,6 +16,13 @@ package struct RestorePoint: Sendable {
             return start < cut.offsets.upperBound
                 && chunk.offsets.overlaps(start..<cut.offsets.upperBound)
         }
+
+        /// Returns this partition with only the given offsets, which must be within its cut.
+        package func limited(to offsets: Range<Offset>) -> Partition {
+            Partition(
+                id: id, log: log,
+                cut: LogCut(offsets: offsets, leaderEpoch: cut.leaderEpoch, markers: []))
+        }
     }
 
     /// The manifest of the object that completes the point.
@@ -50,6 +57,13 @@ package struct RestorePoint: Sendable {
     package var time: Timestamp { manifest.newestPointTime }
 
     package var topicCount: Int { partitions.count { $0.log.partition.partition == 0 } }
+
+    /// The partitions of each topic that used tiered storage, in ascending order.
+    package var tieredTopics: [[Partition]] {
+        let configs = settings.topicConfigs
+        return state.partitionsByTopic.sorted { $0.key < $1.key }
+            .filter { configs[$0.key]?["remote.storage.enable"] == "true" }.map(\.value)
+    }
 
     package var groupCount: Int { Set(state.groupOffsets.keys.map(\.group)).count }
 }
@@ -99,13 +113,16 @@ extension ConfigRecord {
     package static let retentionNames = ["cleanup.policy", "retention.bytes", "retention.ms"]
 
     /// Returns this config as it applies to a restored topic with the given replication factor, which limits
-    /// `min.insync.replicas`. Returns nil if the config refers to the brokers, the remote storage or an unfinished
+    /// `min.insync.replicas`. Returns nil if the config refers to the brokers, the remote storage or an earlier
     /// restore of the source cluster.
-    package func adapted(toReplicationFactor replicationFactor: Int) -> ConfigRecord? {
-        let sourceSpecific = [
-            "remote.", "local.retention.", "leader.replication.", "follower.replication.",
-            "restore.producer.id",
-        ]
+    ///
+    /// - Parameter isTiered: Whether the restored topic uses tiered storage, and thus keeps the configs for it.
+    package func adapted(toReplicationFactor replicationFactor: Int, isTiered: Bool = false)
+        -> ConfigRecord?
+    {
+        let sourceSpecific =
+            ["leader.replication.", "follower.replication.", "restore."]
+            + (isTiered ? [] : ["remote.", "local.retention."])
         guard !sourceSpecific.contains(where: name.hasPrefix) else { return nil }
         var record = self
         if name == "min.insync.replicas", let count = value.flatMap({ Int($0) }) {

@@ -22,6 +22,9 @@ package struct RestorePlan: Sendable {
     /// The amount that is added to each leader epoch, so that the new epoch exceeds any epoch that clients may have
     /// seen since the restore point.
     static let epochIncrease: Int32 = 1_000
+    /// The step by which the leader epochs of an attached topic are raised. A source cluster that is still running
+    /// therefore does not reach the epochs of the restored cluster.
+    private static let attachedEpochStep: Int64 = 100_000
     /// The gap between the highest producer ID in the backup and the first producer ID that the restored cluster
     /// allocates. The gap also skips the IDs of producers that have no batch in the backup.
     static let producerIDIncrease: Int64 = 1_000_000_000
@@ -39,6 +42,7 @@ package struct RestorePlan: Sendable {
     package let layoutID: UUID
     package private(set) var partitions: [Partition] = []
     private let brokers: [BrokerID]
+    private let attachedTopics: Set<Identifier>
     /// The committed offsets of each partition of `__consumer_offsets`.
     private var groupOffsets: [Int32: [(key: GroupPartition, value: GroupOffset)]] = [:]
 
@@ -46,21 +50,27 @@ package struct RestorePlan: Sendable {
     ///   - brokers: The brokers of the new cluster, at least one.
     ///   - replicationFactor: The replication factor of all topics, or nil to keep each topic's own factor. It is
     ///     limited to the number of brokers.
+    ///   - attachedEpochs: The result of `firstEpoch` for each topic that continues its segments in the bucket of the
+    ///     source cluster (decision 0410).
     package init(
-        _ point: RestorePoint, brokers: Set<BrokerID>, replicationFactor: Int? = nil
+        _ point: RestorePoint, brokers: Set<BrokerID>, replicationFactor: Int? = nil,
+        attachedEpochs: [Identifier: LeaderEpoch] = [:]
     ) throws(BackupError) {
         precondition(!brokers.isEmpty, "a cluster needs a broker")
         self.point = point
         self.brokers = brokers.sorted()
         let chain = point.manifest.chainID
-        let layout = "\(self.brokers.map(\.rawValue)) \(replicationFactor ?? 0)"
+        attachedTopics = Set(attachedEpochs.keys)
+        let layout =
+            "\(self.brokers.map(\.rawValue)) \(replicationFactor ?? 0)"
+            + attachedEpochs.map { " \($0.key):\($0.value.rawValue)" }.sorted().joined()
         layoutID = try Self.hash("\(chain) \(layout)")
         clusterID = try Self.hash("\(layoutID) \(point.manifest.name)").description
         for source in point.partitions {
             let (name, id) = (source.log.partition, source.log.topicID)
-            let epoch = Int32(
-                clamping: Int64(max(source.cut.leaderEpoch.rawValue, 0)) + Int64(Self.epochIncrease)
-            )
+            let raised = Int64(max(source.cut.leaderEpoch.rawValue, 0)) + Int64(Self.epochIncrease)
+            // The closing batches get the epoch below the partition's epoch.
+            let epoch = Int32(clamping: attachedEpochs[name.topic].map { Int64($0.rawValue) + 1 } ?? raised)
             partitions.append(
                 Partition(
                     name: name,
@@ -69,6 +79,19 @@ package struct RestorePlan: Sendable {
                     leaderEpoch: LeaderEpoch(epoch), source: source))
         }
         try addOffsetsTopic(replicationFactor: replicationFactor ?? Self.offsetsReplicationFactor)
+    }
+
+    /// Returns the first leader epoch that the restored cluster uses for an attached topic, or nil if too few epochs
+    /// remain. The result exceeds the epochs of all segments in the bucket, including the segments of a cluster that
+    /// was restored earlier. Further elections in the source cluster do not change the result, so all nodes agree on it.
+    package static func firstEpoch(
+        ofAttached partitions: [RestorePoint.Partition], lastStoredEpoch: LeaderEpoch
+    ) -> LeaderEpoch? {
+        let step = attachedEpochStep
+        let last = Int64(max(partitions.map(\.cut.leaderEpoch).max() ?? .zero, .zero).rawValue)
+        let excess = max(Int64(lastStoredEpoch.rawValue) - last, 0)
+        let epoch = last + ((excess + step / 2) / step + 1) * step
+        return epoch <= Int32.max / 2 ? LeaderEpoch(Int32(epoch)) : nil
     }
 
     private mutating func addOffsetsTopic(replicationFactor: Int) throws(BackupError) {
@@ -213,8 +236,11 @@ package struct RestorePlan: Sendable {
             {
                 records.append(record)
             } else if case .config(let config) = record {
-                let factor = replicationFactors[config.resourceName]
-                if let adapted = factor.flatMap(config.adapted) { records.append(.config(adapted)) }
+                let adapted = replicationFactors[config.resourceName].flatMap {
+                    config.adapted(
+                        toReplicationFactor: $0, isTiered: attachedTopics.contains(config.resourceName))
+                }
+                if let adapted { records.append(.config(adapted)) }
             } else if case .accessControlEntry(var entry) = record {
                 entry.id = UUID(high: point.manifest.chainID.high, low: UInt64(index))
                 records.append(.accessControlEntry(entry))

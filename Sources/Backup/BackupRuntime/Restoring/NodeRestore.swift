@@ -1,7 +1,7 @@
 package import BackupCore
 internal import Bytes
 internal import InternalRecords
-internal import LogStorage
+package import LogStorage
 internal import Model
 internal import Ports
 internal import ProducerState
@@ -31,6 +31,7 @@ package final class NodeRestore {
     private let source: LocatedPoint
     private let location: BackupLocation
     private let directories: RestoreDirectories
+    private let localStarts: [LogID: LogContinuation]
     private var progress: RestoreProgress
     private var replicas: [LogID: Replica] = [:]
     private var locks: [any DirectoryLock] = []
@@ -44,17 +45,22 @@ package final class NodeRestore {
     private var writtenPointTime = Timestamp.none
 
     /// Checks the directories and reads the progress of an earlier restore. Changes nothing.
+    ///
+    /// - Parameter localStarts: For each partition whose first records stay in tiered storage, the state at which its
+    ///   local log starts.
     package init(
         _ plan: RestorePlan, from source: LocatedPoint, in location: BackupLocation,
-        into directories: RestoreDirectories
+        into directories: RestoreDirectories, localStarts: [LogID: LogContinuation] = [:]
     ) throws(BackupError) {
         self.plan = plan
         self.source = source
         self.location = location
         self.directories = directories
+        self.localStarts = localStarts
         partitions = plan.partitions.filter { $0.replicas.contains(directories.nodeID) }
         let sequence = plan.point.manifest.name.sequence
-        let place = Array("\(directories.nodeID.rawValue) \(directories.logDirectories)".utf8)
+        let starts = localStarts.map { " \($0.key.rawValue):\($0.value.offset.rawValue)" }.sorted()
+        let place = Array("\(directories.nodeID.rawValue) \(directories.logDirectories)\(starts.joined())".utf8)
         let layout = "\(plan.layoutID)-\(CRC32C.checksum(place))"
         progress = RestoreProgress(layout: layout, pointSequence: sequence)
         let stored = try onDisk {
@@ -90,7 +96,8 @@ package final class NodeRestore {
         let sources = partitions.compactMap(\.source)
         var restored: [LogID: Offset] = [:]
         for source in sources {
-            restored[source.id] = progress.logs[source.log.partition.description]?.end
+            let end = progress.logs[source.log.partition.description]?.end ?? .zero
+            restored[source.id] = max(end, localStarts[source.id]?.offset ?? .zero)
         }
         return RestoreSelection(sources, of: plan.point, restored: restored)
     }
@@ -172,8 +179,11 @@ package final class NodeRestore {
             replicas[source.id] = replica
             // Truncation removes the markers that a restore to an earlier point appended, and any unsynced batches.
             try replica.log.truncate(to: end, now: now)
-            if replica.log.logEndOffset < source.cut.offsets.lowerBound {
-                try replica.log.truncateFully(andStartAt: source.cut.offsets.lowerBound, now: now)
+            let start = source.cut.offsets.lowerBound
+            if let state = localStarts[source.id], replica.log.logEndOffset < state.offset {
+                try replica.log.restart(from: state, remoteStart: start, now: now)
+            } else if replica.log.logEndOffset < start {
+                try replica.log.truncateFully(andStartAt: start, now: now)
             }
             try releaseFilesIfScarce(of: replica.log)
         }
@@ -281,10 +291,9 @@ package final class NodeRestore {
             }
             _ = try log.advanceLogStart(to: offsets.lowerBound)
             try log.createFiles()
-            starts[replica.directory, default: [:]][partition.name] = log.logStartOffset
+            starts[replica.directory, default: [:]][partition.name] = log.earliestOffset
             ends[replica.directory, default: [:]][partition.name] = log.logEndOffset
             try log.flush()
-
             try log.close()
         }
         for directory in directories.logDirectories {

@@ -5,4 +5,7 @@ public enum RestoreSettings {
     /// The cluster config that identifies the restore point and the replica placement of a cluster that was restored
     /// with a chosen cluster ID (decision 0368).
     public static let planName = "restore.plan"
+    /// The topic config that separates the remote segments of a restored topic from the later segments of its source
+    /// topic (decision 0410).
+    public static let boundaryName = "restore.remote.boundary"
 }

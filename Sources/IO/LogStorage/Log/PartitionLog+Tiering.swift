@@ -13,8 +13,9 @@ public struct SealedSegment: Hashable, Sendable {
 /// The leader epochs and the producer state of a log at an offset. An empty replica needs this state to continue the
 /// log from that offset (KIP-405).
 public struct LogContinuation: Sendable {
-    let offset: Offset
-    let epochs: [LeaderEpochCache.Entry]
+    public let offset: Offset
+    /// The leader epochs that start below `offset`, in ascending order.
+    public let epochs: [LeaderEpochCache.Entry]
     let producers: ProducerStateTable
 
     /// Decodes the files that were uploaded with the segment that ends before `offset`.

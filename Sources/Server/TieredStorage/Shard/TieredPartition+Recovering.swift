@@ -1,5 +1,6 @@
 internal import Configuration
 internal import LogStorage
+internal import Metadata
 internal import Model
 internal import Ports
 internal import RemoteLogMetadata
@@ -62,15 +63,47 @@ extension TieredPartition {
     }
 
     private func discoverSegments() {
-        recovering.isRunning = true
-        SegmentDiscovery(
-            of: name, logEnd: partition.log.logEndOffset, leaderEpoch: leaderEpoch,
-            service: service,
-            context: context
-        ) { [self] failure in
+        discovery { [self] failure in
             hasDiscoveredSegments = failure == nil
             finish(\.recovering, "startLeader", failure) { [self] in prepareToLead() }
         }.start()
+    }
+
+    /// Marks a recovery as running, and returns the search for segments. The caller must start the search.
+    private func discovery(completion: @escaping (RemoteLogFailure?) -> Void) -> SegmentDiscovery {
+        recovering.isRunning = true
+        let log = partition.log
+        let discovery = SegmentDiscovery(
+            of: name, logEnd: log.logEndOffset, leaderEpoch: leaderEpoch, service: service,
+            context: context, completion: completion)
+        if let boundary = restoreBoundary {
+            let (number, localStart) = (name.key.partition, log.logEndOffset > .zero ? log.logStartOffset : nil)
+            discovery.isExcluded = { boundary.excludes($0, of: number, localStart: localStart) }
+        }
+        return discovery
+    }
+
+    private var restoreBoundary: RestoreBoundary? {
+        context.image.config(RestoreSettings.boundaryName, of: ConfigResource(.topic, name.topic))
+            .flatMap { RestoreBoundary(parsing: $0, of: name.key.topicID) }
+    }
+
+    /// True if the index lacks records that a restore has left in the bucket of the source cluster (decision 0410).
+    var lacksAttachedSegments: Bool {
+        guard isLoaded, service.metadata.loss == nil, let gap = remoteLog().offsetsWithoutMetadata,
+            let boundary = restoreBoundary
+        else { return false }
+        return gap.lowerBound < boundary.endOffset(of: name.key.partition)
+    }
+
+    /// Indexes the segments that a restore has left in the bucket. The leader accepts writes in the meantime.
+    func indexAttachedSegments() {
+        guard mayLead, recovering.mayStart(at: context.loop.now), lacksAttachedSegments else { return }
+        discovery { [self] failure in
+            // After a failure, the next run of the periodic tasks repeats the search.
+            finish(\.recovering, "indexAttachedSegments", failure ?? missingMetadata) {}
+            wakeReaders()
+        }.listSegments()
     }
 
     /// Makes the replica the leader if the bucket has no record at or above the log end offset (decision 0281).

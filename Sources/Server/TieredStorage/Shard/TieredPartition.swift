@@ -174,13 +174,14 @@ final class TieredPartition {
             partition.log.restoreLeaderEpochs(
                 lost.map { LeaderEpochCache.Entry(epoch: $0.epoch, startOffset: $0.startOffset) })
         }
-        if let loss = metadataLoss {
+        if let loss = metadataLoss, !lacksAttachedSegments {
             context.node.log.write(
                 .error, "remoteLogMetadataLost", peer: "partition",
                 ["partition": partition.name, "cause": loss.description])
         }
         restoreProducers()
         guard role == .leader else { return }
+        indexAttachedSegments()
         expireSegments()
         reportRemoteRecordsWithoutTiering()
         withdrawSegments()

@@ -26,6 +26,8 @@ final class SegmentDiscovery {
     private let context: ShardContext
     private var completion: ((RemoteLogFailure?) -> Void)?
     private var timer: TimerID?
+    /// Returns true if a segment in the bucket must stay out of the index.
+    var isExcluded: (RemoteSegmentMetadata) -> Bool = { _ in false }
 
     /// - Parameter completion: Called once. It receives nil if the replica may rely on the metadata.
     init(
@@ -71,7 +73,8 @@ final class SegmentDiscovery {
 
     private func finish(_ failure: RemoteLogFailure?) { completion.take()?(failure) }
 
-    private func listSegments() {
+    /// Indexes all unknown segments of the partition, even if the log reaches the end of the uploaded records.
+    func listSegments() {
         let keys = service.storage.keys
         let resume = context.callback {
             [self] (result: Result<BucketInventory, ObjectStorageError>) in
@@ -136,6 +139,7 @@ final class SegmentDiscovery {
             context.node.log.write(
                 .error, "remoteSegmentNotIndexed", peer: "partition", ["cause": error])
             return []
+        case .success(let segment) where isExcluded(segment): return []
         case .success(let segment) where segment.lastEpoch > leaderEpoch:
             // The owner has uploaded this segment after an election that a copy of the cluster has not seen.
             if service.ownership.denial?.reason == .otherAddresses || context.isBucketReadOnly {

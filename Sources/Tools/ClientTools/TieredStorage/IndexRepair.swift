@@ -1,5 +1,6 @@
 internal import Bytes
 internal import ClientRuntime
+internal import Configuration
 internal import Diagnostics
 internal import Model
 internal import Platform
@@ -43,11 +44,16 @@ struct IndexRepair {
         -> Bool
     {
         var isComplete = true
+        let configs = try await requireSuccess(
+            await admin.topicConfig(RestoreSettings.boundaryName, of: [topic.name]))
+        let boundary = configs[topic.name].flatMap { RestoreBoundary(parsing: $0, of: topic.id) }
         for number in topic.partitions.map(\.partition) {
             let (partition, key) = (
                 TopicPartition(topic.name, number), PartitionKey(topic.id, number)
             )
-            let candidates = unindexed?.segments.filter { $0.partition == number } ?? []
+            let candidates = unindexed?.segments.filter {
+                $0.partition == number && boundary?.excludes($0.metadata, of: number) != true
+            } ?? []
             let added: [StoredTopic.Segment]
             let remaining: [Range<Offset>]
             do throws(ClientError) {

@@ -40,10 +40,7 @@ struct TopicAttachment {
         lastEpoch = partitions.flatMap(\.segments).map(\.metadata.lastEpoch).max() ?? .zero
         for (number, segments) in partitions {
             let runs = StoredTopic.runs(of: segments).map(\.offsets)
-            // After an unclean election, the segment with the highest epoch can end below a discarded segment.
-            let newest = segments.map(\.metadata).max {
-                ($0.lastEpoch, $0.endOffset) < ($1.lastEpoch, $1.endOffset)
-            }
+            let newest = StoredTopic.newest(among: segments)?.metadata
             guard let start = runs.first?.lowerBound, let newest else { continue }
             self.partitions.append((number, start..<newest.offsets.upperBound))
             gaps += zip(runs, runs.dropFirst()).map {

@@ -1,0 +1,54 @@
+public import Model
+
+/// The restore point of a tiered topic that continues the remote segments of its source cluster (decision 0410).
+///
+/// The restored topic has the ID of the source topic, so both topics use the same object keys. The boundary identifies
+/// the segments that the source cluster has uploaded with records after the restore point. The restored cluster never
+/// indexes these segments, so it neither serves nor deletes them.
+public struct RestoreBoundary: Hashable, Sendable {
+    private let topicID: TopicID
+    /// The first leader epoch of the restored cluster. All segments of the source cluster have lower epochs.
+    private let firstEpoch: LeaderEpoch
+    /// The end offset of each partition at the restore point, indexed by partition number.
+    private let endOffsets: [Offset]
+
+    public init(topicID: TopicID, firstEpoch: LeaderEpoch, endOffsets: [Offset]) {
+        (self.topicID, self.firstEpoch, self.endOffsets) = (topicID, firstEpoch, endOffsets)
+    }
+
+    /// Parses the value of the topic config. Returns nil if the value is malformed, or if the value belongs to another
+    /// topic than `topicID`, which happens if a tool has copied the configs of a restored topic.
+    public init?(parsing text: String, of topicID: TopicID) {
+        let fields = text.split(separator: ":")
+        guard fields.count == 3, fields[0] == topicID.description, let epoch = Int32(fields[1])
+        else { return nil }
+        let offsets = fields[2].split(separator: ",").map { Int64($0) }
+        guard !offsets.contains(nil) else { return nil }
+        self.init(
+            topicID: topicID, firstEpoch: LeaderEpoch(epoch),
+            endOffsets: offsets.compactMap { $0.map { Offset($0) } })
+    }
+
+    /// The value of the topic config, in the form `topic ID:epoch:offset,offset,…`.
+    public var text: String {
+        let offsets = endOffsets.map { String($0.rawValue) }.joined(separator: ",")
+        return "\(topicID.description):\(firstEpoch.rawValue):\(offsets)"
+    }
+
+    /// Returns the end offset of a partition at the restore point. The result is zero for a later partition.
+    public func endOffset(of partition: Int32) -> Offset {
+        endOffsets.indices.contains(Int(partition)) ? endOffsets[Int(partition)] : .zero
+    }
+
+    /// Returns true if the restored cluster must not index a segment that was found in the bucket.
+    ///
+    /// - Parameter localStart: The start of the replica's local log, or nil if the replica has lost its log. A segment
+    ///   of the source cluster is excluded if it reaches into the local log, because the replica would otherwise delete
+    ///   restored records in favour of an object that the source cluster can delete.
+    public func excludes(
+        _ segment: RemoteSegmentMetadata, of partition: Int32, localStart: Offset? = nil
+    ) -> Bool {
+        let end = endOffset(of: partition)
+        return segment.lastEpoch < firstEpoch && segment.endOffset >= min(end, localStart ?? end)
+    }
+}

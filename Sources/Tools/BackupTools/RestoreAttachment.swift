@@ -1,0 +1,256 @@
+internal import BackupCore
+internal import BackupRuntime
+internal import Bytes
+internal import Configuration
+internal import Diagnostics
+internal import InternalRecords
+internal import LogStorage
+internal import Model
+internal import RemoteLogMetadata
+internal import RemoteStorage
+internal import TextFormats
+internal import TieredBucket
+internal import ToolKit
+
+/// The part of a cluster restore that leaves the uploaded records of tiered topics in the bucket of the source cluster
+/// (decision 0410). The attachment only reads the bucket.
+struct RestoreAttachment: Sendable {
+    /// The maximum size in bytes of a config value in the metadata log.
+    private static let configBytesMax = Int(Int16.max)
+
+    /// The first leader epoch of each tiered topic in the new cluster.
+    private(set) var firstEpochs: [Identifier: LeaderEpoch] = [:]
+    /// For each partition whose first records stay in the bucket, the state at which its local log starts.
+    private(set) var localStarts: [LogID: LogContinuation] = [:]
+    /// The configs that keep the new cluster from changing the bucket, and from reading beyond the restore point.
+    private(set) var configs: [ConfigRecord] = []
+    /// The lines of the verdict that describe what stays in the bucket.
+    private(set) var report: [String] = []
+    private let bucket: Bucket
+
+    /// Compares the bucket with the restore point, and decides which records stay in the bucket.
+    init(_ source: LocatedPoint, in backup: BackupAccess, bucket: Bucket) async throws(ToolFailure) {
+        self.bucket = bucket
+        let topics = source.point.tieredTopics
+        guard !topics.isEmpty else {
+            throw .failed("Nothing was restored, because this point has no tiered topic. Omit --attach.")
+        }
+        var segments: [LogID: [StoredTopic.Segment]] = [:]
+        var prefixes: [LogID: RemotePrefix] = [:]
+        for partitions in topics {
+            let stored = try await storedSegments(of: partitions[0].log)
+            try addConfigs(of: partitions, stored: stored.map(\.metadata))
+            let byPartition = Dictionary(grouping: stored, by: \.partition)
+            for partition in partitions {
+                let own = byPartition[partition.log.partition.partition] ?? []
+                segments[partition.id] = own
+                prefixes[partition.id] = try await prefix(of: partition, among: own)
+            }
+        }
+        let confirmed = try await confirm(prefixes, of: topics.flatMap(\.self), source, in: backup)
+        prefixes = prefixes.filter { confirmed.contains($0.key) }
+        localStarts = prefixes.mapValues(\.state)
+        report += topics.flatMap { lines(for: $0, segments: segments, prefixes: prefixes) }
+        report.append(
+            "The new cluster neither uploads nor deletes objects in \(url), and the source cluster can still delete "
+                + "them. Once the source cluster has stopped for good, run martlet tiered-storage take-over.")
+        configs.append(
+            ConfigRecord(
+                resourceType: ConfigRecord.brokerResource, resourceName: "",
+                name: BucketOwner.readOnlyConfigName, value: "true"))
+    }
+
+    private var url: String { bucket.manager.store.url }
+
+    /// Returns the intact segments of a topic, and reports the damaged segments.
+    private mutating func storedSegments(of log: ArchivedLog) async throws(ToolFailure)
+        -> [StoredTopic.Segment]
+    {
+        let keys = bucket.manager.keys
+        let prefix = keys.topicPrefix(topic: log.partition.topic.text, topicID: log.topicID.uuid)
+        let inventory = BucketInventory(try await bucket.listObjects(prefix: prefix), keys: keys)
+        guard let topic = try await bucket.readTopics(of: inventory.segments).first else { return [] }
+        report += topic.damage.map { "Warning: \(topic.label): \($0)" }
+        return topic.segments
+    }
+
+    private mutating func addConfigs(
+        of partitions: [RestorePoint.Partition], stored: [RemoteSegmentMetadata]
+    ) throws(ToolFailure) {
+        let log = partitions[0].log
+        let topic = log.partition.topic
+        guard
+            let epoch = RestorePlan.firstEpoch(
+                ofAttached: partitions, lastStoredEpoch: stored.map(\.lastEpoch).max() ?? .zero)
+        else {
+            throw .failed("\(topic) cannot be attached, because its leader epochs are too high. Omit --attach.")
+        }
+        let boundary = RestoreBoundary(
+            topicID: log.topicID, firstEpoch: epoch,
+            endOffsets: partitions.map(\.cut.offsets.upperBound))
+        guard boundary.text.utf8.count <= Self.configBytesMax else {
+            throw .failed("\(topic) cannot be attached, because it has too many partitions. Omit --attach.")
+        }
+        firstEpochs[topic] = epoch
+        configs.append(
+            ConfigRecord(
+                resourceType: ConfigRecord.topicResource, resourceName: topic,
+                name: RestoreSettings.boundaryName, value: boundary.text))
+    }
+
+    // MARK: Selecting the segments
+
+    /// The remote segments that cover a partition from its log start offset on, without a gap.
+    private struct RemotePrefix {
+        let size: Int64
+        /// The manifest of the last segment.
+        let manifest: SegmentManifest
+        /// The state of the log at the end of the last segment.
+        let state: LogContinuation
+    }
+
+    /// Returns the segments that can replace the first records of a partition, or nil if there are no such segments.
+    private mutating func prefix(
+        of partition: RestorePoint.Partition, among stored: [StoredTopic.Segment]
+    ) async throws(ToolFailure) -> RemotePrefix? {
+        let cut = partition.cut
+        let usable = stored.filter {
+            !$0.listed.isDeleted && $0.metadata.lastEpoch <= cut.leaderEpoch
+                && cut.offsets.contains($0.metadata.endOffset)
+        }
+        guard let run = StoredTopic.runs(of: usable).first,
+            run.offsets.contains(cut.offsets.lowerBound),
+            let last = StoredTopic.newest(among: run.segments)
+        else { return nil }
+        let segments = run.segments.map(\.metadata).filter {
+            $0.endOffset <= last.metadata.endOffset
+        }
+        let (manifest, state): (SegmentManifest, LogContinuation)
+        do throws(RemoteStorageError) {
+            (manifest, state) = try await readState(atEndOf: last)
+        } catch {
+            try reportDamage(error)
+            return nil
+        }
+        // After an unclean election, the bucket can have segments that do not belong to the log.
+        let log = RemoteLog(
+            RemoteSegmentList(topic: partition.log.partition.topic, uploaded: segments),
+            epochs: state.epochs.map { EpochStart($0.epoch, at: $0.startOffset) },
+            startOffset: cut.offsets.lowerBound, localOffsets: state.offset..<state.offset)
+        guard state.lastEpoch == last.metadata.lastEpoch, log.gaps(between: log.parts()).isEmpty
+        else { return nil }
+        return RemotePrefix(
+            size: segments.reduce(0) { $0 + Int64($1.size) }, manifest: manifest, state: state)
+    }
+
+    private func readState(atEndOf segment: StoredTopic.Segment) async throws(RemoteStorageError)
+        -> (SegmentManifest, LogContinuation)
+    {
+        let manifest = try await bucket.perform {
+            $0.readManifest(of: RemoteSegment(name: segment.listed.name), completion: $1)
+        }
+        let epochs = try await bucket.perform { $0.readIndex(.leaderEpoch, of: manifest, completion: $1) }
+        let producers = try await bucket.perform {
+            $0.readIndex(.producerSnapshot, of: manifest, completion: $1)
+        }
+        do throws(LogError) {
+            // No producer expires here. The brokers apply their own expiration time when they load the log.
+            let state = try LogContinuation(
+                at: segment.metadata.offsets.upperBound, leaderEpochs: epochs,
+                producerSnapshot: producers, producerExpiration: .hours(1), now: Timestamp(0))
+            return (manifest, state)
+        } catch {
+            throw .corrupt(key: manifest.indexesKey, reason: "\(error)")
+        }
+    }
+
+    /// Adds a damaged object to the report. Throws if the error has another cause, such as an outage of the store.
+    private mutating func reportDamage(_ error: RemoteStorageError) throws(ToolFailure) {
+        guard error.isDamage else {
+            throw .failed("Nothing was restored, because the bucket cannot be read: \(error.description)")
+        }
+        report.append("Warning: \(error.description)")
+    }
+
+    /// Returns the logs whose last remote segment ends with the batch that the backup has at the same offset. Equal
+    /// batches show that the bucket and the backup have the same history up to that offset.
+    private mutating func confirm(
+        _ prefixes: [LogID: RemotePrefix], of partitions: [RestorePoint.Partition],
+        _ source: LocatedPoint, in backup: BackupAccess
+    ) async throws(ToolFailure) -> Set<LogID> {
+        let lastOffsets = prefixes.mapValues { $0.state.offset - 1..<$0.state.offset }
+        let selected = partitions.compactMap { partition in
+            lastOffsets[partition.id].map(partition.limited)
+        }
+        guard !selected.isEmpty else { return [] }
+        var confirmed: Set<LogID> = []
+        var failures: [RemoteStorageError] = []
+        try await backup.read(
+            RestoreSelection(selected, of: source.point), in: source.sequences, of: source.chain
+        ) { [bucket] object in
+            for case .records(let chunk) in object.parts {
+                guard let manifest = prefixes[chunk.log]?.manifest, let offsets = lastOffsets[chunk.log]
+                else { continue }
+                switch await Self.compare(chunk, at: offsets, withEndOf: manifest, in: bucket) {
+                case .success(let isEqual): if isEqual { confirmed.insert(chunk.log) }
+                case .failure(let error): failures.append(error)
+                }
+            }
+        }
+        for error in failures { try reportDamage(error) }
+        return confirmed
+    }
+
+    private static func compare(
+        _ chunk: LogChunk, at offsets: Range<Offset>, withEndOf manifest: SegmentManifest,
+        in bucket: Bucket
+    ) async -> Result<Bool, RemoteStorageError> {
+        let batch: SharedBytes
+        // The restore reports an invalid chunk when it writes the chunk to the disk.
+        do { batch = try chunk.batches(in: offsets) } catch { return .success(false) }
+        let size = manifest.segmentSize
+        guard !batch.isEmpty, batch.count <= size else { return .success(false) }
+        do throws(RemoteStorageError) {
+            let pieces = try await bucket.perform {
+                $0.readRange(size - batch.count..<size, of: manifest, completion: $1)
+            }
+            return .success(SharedBytes(joining: pieces) == batch)
+        } catch {
+            return .failure(error)
+        }
+    }
+
+    // MARK: Verdict
+
+    private func lines(
+        for partitions: [RestorePoint.Partition], segments: [LogID: [StoredTopic.Segment]],
+        prefixes: [LogID: RemotePrefix]
+    ) -> [String] {
+        var (remoteCount, localCount, size, laterCount) = (Int64(0), Int64(0), Int64(0), 0)
+        var warnings: [String] = []
+        for partition in partitions {
+            let (offsets, stored) = (partition.cut.offsets, segments[partition.id] ?? [])
+            let localStart = prefixes[partition.id]?.state.offset ?? offsets.lowerBound
+            remoteCount += localStart - offsets.lowerBound
+            localCount += offsets.upperBound - localStart
+            size += prefixes[partition.id]?.size ?? 0
+            laterCount += stored.count { $0.metadata.endOffset >= offsets.upperBound }
+            if stored.contains(where: { (localStart..<offsets.upperBound).contains($0.metadata.endOffset) }) {
+                warnings.append(
+                    "Warning: \(partition.log.partition) is restored to the disks from offset \(localStart.rawValue) "
+                        + "on, because the segment with that offset is missing, deleted, damaged or different from "
+                        + "the backup.")
+            }
+        }
+        let topic = partitions[0].log.partition.topic
+        var summary =
+            "\(topic): The bucket keeps \(counted(remoteCount, "offset")) (\(TextFormatting.size(size))), and the "
+            + "disks receive \(counted(localCount, "offset"))."
+        if laterCount > 0 {
+            summary +=
+                " The bucket also has \(counted(laterCount, "segment")) with records after this point, which the new "
+                + "cluster never serves or deletes."
+        }
+        return [summary] + warnings
+    }
+}
