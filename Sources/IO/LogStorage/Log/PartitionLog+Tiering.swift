@@ -54,6 +54,25 @@ public struct SegmentUploadSource: Sendable {
     public let leaderEpochs: SharedBytes
 }
 
+/// The producer snapshot at the end of a sealed segment, which an upload reads outside the event loop.
+public struct StoredProducerSnapshot: Sendable {
+    let fileSystem: any FileSystem
+    let path: String
+    let offset: Offset
+    let expiration: Duration
+
+    /// Returns the snapshot without its expired producers, or nil if the file is missing, unreadable or corrupt. Blocks
+    /// on disk I/O. After a nil result, `PartitionLog.uploadSource` reports the failure or rebuilds the snapshot.
+    public func read(now: Timestamp) -> SharedBytes? {
+        do {
+            guard let bytes = try AtomicFile(fileSystem: fileSystem, path: path).read() else { return nil }
+            return try ProducerStateTable(snapshot: bytes, at: offset, expiration: expiration, now: now).snapshot()
+        } catch {
+            return nil
+        }
+    }
+}
+
 /// The methods for logs whose oldest records are only in tiered storage (decision 0256).
 ///
 /// All other operations of the log see only the local segments. The log keeps the leader epochs from `earliestOffset`
@@ -79,10 +98,21 @@ extension PartitionLog {
         try segments[segmentIndex(for: segment.offsets.lowerBound)].newestTime()
     }
 
-    /// Collects the parts of `sealed`, which must be one of `sealedSegments`. May block briefly on disk I/O.
+    /// Returns the producer snapshot at the end of `sealed`, or nil while a repair may still replace that snapshot.
+    public func storedSnapshot(atEndOf sealed: SealedSegment) -> StoredProducerSnapshot? {
+        guard health.damagedRanges.isEmpty, !lacksProducerState else { return nil }
+        let end = sealed.offsets.upperBound
+        return StoredProducerSnapshot(
+            fileSystem: fileSystem, path: snapshotPath(end), offset: end,
+            expiration: configuration.producerExpiration)
+    }
+
+    /// Collects the parts of `sealed`, which must be one of `sealedSegments`. The transaction index is in memory.
     ///
+    /// - Parameter producerSnapshot: The result of reading `storedSnapshot`. If the value is nil, this method reads or
+    ///   rebuilds the snapshot, and blocks on disk I/O.
     /// - Throws: `missingRecords` if the log has lost records before the end of the segment.
-    public func uploadSource(for sealed: SealedSegment, now: Timestamp) throws(LogError)
+    public func uploadSource(for sealed: SealedSegment, producerSnapshot: SharedBytes? = nil, now: Timestamp) throws(LogError)
         -> SegmentUploadSource
     {
         try checkOpen()
@@ -97,11 +127,16 @@ extension PartitionLog {
         for entry in try segments[index].transactionIndex.transactions() {
             entry.encode(to: &aborted)
         }
-        let state = try producerState(
-            before: segments[index + 1], from: try readSnapshot(end, now), now: now)
+        let snapshot: SharedBytes
+        if let producerSnapshot {
+            snapshot = producerSnapshot
+        } else {
+            let stored = try readSnapshot(end, now)
+            snapshot = try producerState(before: segments[index + 1], from: stored, now: now).snapshot()
+        }
         return SegmentUploadSource(
             path: segments[index].path(.log), newestTime: try segments[index].newestTime(),
-            transactionIndex: aborted.finish(), producerSnapshot: state.snapshot(),
+            transactionIndex: aborted.finish(), producerSnapshot: snapshot,
             leaderEpochs: LeaderEpochFile.render(epochs.entries.filter { $0.startOffset < end }))
     }
 

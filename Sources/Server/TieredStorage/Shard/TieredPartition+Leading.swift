@@ -80,19 +80,36 @@ extension TieredPartition {
         copying.isRunning = true
         enqueue(in: manager.copies, dequeued: copyProgressed, completion: copyEnded) { [self] end in
             do throws(LogError) {
-                try startCopy(then: end)
+                guard let segment = try nextCopy()?.segment else { return end(nil) }
+                readSnapshotAndCopy(segment, then: end)
             } catch {
                 end(RemoteLogFailure(.localLog, "\(error)"))
             }
         }
     }
 
-    private func startCopy(then end: @escaping (RemoteLogFailure?) -> Void) throws(LogError) {
-        guard let (segment, offsets) = try nextCopy() else { return end(nil) }
+    /// Reads the producer snapshot of `segment` on the directory's background thread, and then starts the copy.
+    private func readSnapshotAndCopy(_ segment: SealedSegment, then end: @escaping (RemoteLogFailure?) -> Void) {
+        let resume = context.callback { [self] (snapshot: SharedBytes?) in
+            do throws(LogError) {
+                guard mayLead, let next = try nextCopy(), next.segment == segment else { return end(nil) }
+                try startCopy(of: segment, offsets: next.offsets, producerSnapshot: snapshot, then: end)
+            } catch {
+                end(RemoteLogFailure(.localLog, "\(error)"))
+            }
+        }
+        let (stored, now) = (partition.log.storedSnapshot(atEndOf: segment), context.loop.wallTime)
+        partition.directory.background.perform { resume(stored?.read(now: now)) }
+    }
+
+    private func startCopy(
+        of segment: SealedSegment, offsets: Range<Offset>, producerSnapshot: SharedBytes?,
+        then end: @escaping (RemoteLogFailure?) -> Void
+    ) throws(LogError) {
         guard manager.replicaManager.descriptors.mayOpenFiles() else {
             return end(RemoteLogFailure(.localLog, "The broker has too few file descriptors."))
         }
-        let source = try partition.log.uploadSource(for: segment, now: context.loop.wallTime)
+        let source = try partition.log.uploadSource(for: segment, producerSnapshot: producerSnapshot, now: context.loop.wallTime)
         guard
             let metadata = RemoteSegmentMetadata(
                 id: UUID.random { context.node.world.entropy.next() }, offsets: offsets,
