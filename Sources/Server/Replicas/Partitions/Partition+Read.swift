@@ -179,7 +179,8 @@ extension Partition {
             return result
         } catch .offsetOutOfRange where isOnlyRemote(target.fetchOffset) {
             return readRemote(
-                target, for: reader, limit: limit, minOneBatch: allowsOversizedBatch, into: result)
+                target, for: reader, limit: (limit, minOneBatch: allowsOversizedBatch),
+                hasWaited: !isFirstRead, into: result)
         } catch {
             return failure(error, readingAt: target.fetchOffset, for: reader)
         }

@@ -31,8 +31,8 @@ extension Partition {
     /// Reads the records for a fetch whose offset is only in tiered storage, and returns `partial` with these records
     /// added. `partial` already contains the partition's offsets, such as the high watermark.
     func readRemote(
-        _ target: FetchPartitionParams, for reader: FetchClient, limit: Int, minOneBatch: Bool,
-        into partial: FetchPartitionResult
+        _ target: FetchPartitionParams, for reader: FetchClient, limit: (bytes: Int, minOneBatch: Bool),
+        hasWaited: Bool, into partial: FetchPartitionResult
     ) -> FetchPartitionResult {
         var result = partial
         guard case .consumer(let isReadCommitted, _) = reader else {
@@ -41,8 +41,9 @@ extension Partition {
         }
         guard target.fetchOffset < result.readableEnd else { return result }
         var request = RemoteReadRequest(
-            target.fetchOffset..<result.readableEnd, maxBytes: min(limit, target.maxBytes))
-        (request.minOneBatch, request.isReadCommitted) = (minOneBatch, isReadCommitted)
+            target.fetchOffset..<result.readableEnd, maxBytes: min(limit.bytes, target.maxBytes))
+        (request.minOneBatch, request.isReadCommitted) = (limit.minOneBatch, isReadCommitted)
+        request.hasWaited = hasWaited
         switch readRemote(request) {
         case .failed: result = .failure(.kafkaStorageError)
         case .pending: (result.readableEnd, result.hasMore) = (.none, true)
@@ -51,7 +52,7 @@ extension Partition {
             result.hasMore = records.end < result.readableEnd
             // One read returns a limited number of remote bytes, so waiting for `fetch.min.bytes` would not help.
             result.isResponseFull =
-                result.hasMore && (limit < target.maxBytes || !records.pieces.isEmpty)
+                result.hasMore && (limit.bytes < target.maxBytes || !records.pieces.isEmpty)
             guard isReadCommitted else { break }
             result.abortedTransactions = records.abortedTransactions.map {
                 .init(producerID: $0.producerID, firstOffset: $0.firstOffset)

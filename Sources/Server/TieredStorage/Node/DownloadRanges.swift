@@ -28,6 +28,12 @@ struct DownloadRanges: Hashable {
         sizes.map { range(containing: position, size: $0) }
     }
 
+    /// Returns the bytes from `position` to the end of each range that contains `position`.
+    func ends(from position: Int) -> [Range<Int>] {
+        guard position < segmentSize else { return [] }
+        return ranges(containing: position).map { position..<$0.upperBound }
+    }
+
     /// Returns the range to download for a reader at `position`. The range repeats less than `smallestSize` of the
     /// bytes before that position, and exceeds `sizeLimit` only if every range does.
     func download(at position: Int, sizeLimit: Int) -> Range<Int> {

@@ -60,6 +60,13 @@ struct DownloadedRecords: Sendable {
         self.verifiedPositions = verified
     }
 
+    /// Copies the bytes of `records` from `position` on. These bytes count as unverified.
+    init(endOf records: DownloadedRecords, from position: Int) {
+        positions = position..<records.positions.upperBound
+        pieces = [Piece(positions: positions, bytes: records.bytes(at: positions).detached())]
+        verifiedPositions = []
+    }
+
     /// Returns the indexes in `chunk` at which complete batches with valid checksums start.
     ///
     /// A chunk usually begins inside a batch, so this method searches for the first header. A false match inside a

@@ -25,7 +25,7 @@ final class RemoteReadCache: Sendable {
     enum Part: Hashable, Sendable {
         case manifest
         case index(RemoteIndexKind)
-        /// A byte range of the segment. The range is one of the segment's `DownloadRanges`.
+        /// A byte range of the segment. The range is one of the segment's `DownloadRanges`, or the end of such a range.
         case records(Range<Int>)
     }
 
@@ -183,6 +183,34 @@ final class RemoteReadCache: Sendable {
     /// records of all readers lower the result, so concurrent readers converge to equal shares of half the cache.
     func readAheadBytes(after sequentialBytes: Int, now: Instant) -> Int {
         min(sequentialBytes / 4, bytesMax / 2 - unreadBytes(now: now), bytesMax / 4, 64 << 20)
+    }
+
+    /// Returns true if a reader may start to download `size` bytes of compressed or encrypted chunks (decision 0412).
+    ///
+    /// A chunk cannot be split, so the chunks of a consumer's partitions may not fit into the cache together. The
+    /// consumer therefore finishes its cached chunks first. Only a fetch that has found no records, and has waited, may
+    /// use more memory and finally evict the unread records of other readers.
+    func admitsChunks(size: Int, hasWaited: Bool, now: Instant) -> Bool {
+        let unread = unreadBytes(now: now)
+        if unread == 0 || unread + size <= bytesMax / 8 * (hasWaited ? 7 : 6) { return true }
+        return hasWaited && state.withLock { $0.loadCount == 0 }
+    }
+
+    /// Replaces downloaded records with their end from `position` on, which is all that their reader still needs.
+    func keepEnd(of records: DownloadedRecords, in segment: UUID, from position: Int, now: Instant) {
+        let end = DownloadedRecords(endOf: records, from: position)
+        let old = Key(segment: segment, part: .records(records.positions))
+        let new = Key(segment: segment, part: .records(end.positions))
+        state.withLock { state in
+            guard var entry = state.entries[old], case .success? = entry.result, state.entries[new] == nil
+            else { return }
+            state.remove(old)
+            entry.result = .success(.records(end))
+            (entry.size, entry.unreadSince) = (max(end.memorySize, Self.entryBytesMin), now)
+            state.store(entry, for: new)
+            state.bytes += entry.size
+            gauge.set(Int64(state.bytes))
+        }
     }
 
     private func unreadBytes(now: Instant) -> Int {

@@ -129,6 +129,7 @@ extension TieredPartition {
     {
         let offset = part.offsets.lowerBound
         var segment = cached(part.segment)
+        segment.hasWaited = request.hasWaited
         var cursor = try seek(to: offset, in: &segment)
         guard cursor.position < segment.size, cursor.nextOffset < part.offsets.upperBound else {
             return nil

@@ -36,6 +36,8 @@ struct CachedSegment {
     private let loop: any EventLoop
     /// The reader to wake after a download, or nil if the segment is only read ahead.
     var waiter: ReadWaiter?
+    /// The value of `RemoteReadRequest.hasWaited` for this read.
+    var hasWaited = true
     /// The entries that this reader has used. Their positions do not overlap, so a response contains exactly the bytes
     /// that were verified, even if the cache replaces an entry during the read.
     private var sources: [Source] = []
@@ -108,7 +110,9 @@ struct CachedSegment {
 
     /// Returns the positions of the cache entry that contains `position`, or nil if there is no such entry.
     private func cachedRange(at position: Int, _ ranges: DownloadRanges) -> Range<Int>? {
-        ranges.ranges(containing: position).first { service.readCache.contains(key(.records($0))) }
+        func isCached(_ range: Range<Int>) -> Bool { service.readCache.contains(key(.records(range))) }
+        return ranges.ranges(containing: position).first(where: isCached)
+            ?? ranges.ends(from: position).first(where: isCached)
     }
 
     /// Returns a byte range of the segment from the cache. If the range is missing, this method starts its download
@@ -157,6 +161,7 @@ struct CachedSegment {
         }
         let missing = missingSources(of: positions, ranges)
         let needed = missing.map { (key: key(.records($0.entry)), size: $0.entry.count) }
+        if manifest.isTransformed { try requireAdmission(of: needed, toRead: positions) }
         guard needed.count < 2 || service.readCache.makeSpace(for: needed, now: loop.now) else {
             throw .throttled(until: loop.now + Self.fullCacheBackoff)
         }
@@ -171,6 +176,20 @@ struct CachedSegment {
             }
         }
         if let interruption { throw interruption }
+    }
+
+    /// Throws if the cache does not admit the missing chunks among `needed`. The reader then keeps only the start of its
+    /// next batch in the cache, so that the other partitions get their turn.
+    private func requireAdmission(
+        of needed: [(key: RemoteReadCache.Key, size: Int)], toRead positions: Range<Int>
+    ) throws(ReadInterruption) {
+        let (cache, start) = (service.readCache, positions.lowerBound)
+        let size = needed.filter { !cache.contains($0.key) }.reduce(0) { $0 + $1.size }
+        guard size > 0, !cache.admitsChunks(size: size, hasWaited: hasWaited, now: loop.now) else { return }
+        if let records = source(at: start)?.records, records.positions.lowerBound < start {
+            cache.keepEnd(of: records, in: metadata.id, from: start, now: loop.now)
+        }
+        throw .throttled(until: loop.now + Self.fullCacheBackoff)
     }
 
     /// Returns the ranges that `sources` lacks to cover `positions`, each with the range of its cache entry.
@@ -260,7 +279,8 @@ struct CachedSegment {
     private func entryRanges(overlapping positions: Range<Int>) throws(ReadInterruption)
         -> [Range<Int>]
     {
-        downloadRanges(try manifest()).ranges(overlapping: positions)
+        let ranges = downloadRanges(try manifest())
+        return ranges.ranges(overlapping: positions) + ranges.ends(from: positions.lowerBound)
     }
 
     /// Allows the eviction of the entries that a reader has finished with after reading `positions`.
