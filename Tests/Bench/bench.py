@@ -69,7 +69,8 @@ PARTS = {
     "console": (console_bench.measure, 80, 150),
     "streams": (streams.compare, 260, 25),
     "streams-recovery": (streams.recover, 40, 2),
-    "tiered": (tiered_storage.measure, 190, 200),
+    "tiered": (tiered_storage.measure, 190, 130),
+    "tiered-latency": (tiered_storage.measure_paced_latency, 30, 35),
 }
 QUICK = ("loads", "start", "idle")
 WORKLOAD_SECONDS = (3, 4)
@@ -136,6 +137,7 @@ def plan(options):
             "streams": [options.streams_scale],
             "streams-recovery": [options.state_mb],
             "tiered": [options.programs],
+            "tiered-latency": [options.programs],
         }
         tasks += [
             (name, first + more * runs, functools.partial(part, report, runs, *arguments.get(name, [])))

@@ -187,21 +187,13 @@ def measure_latency(table, runs, cluster, loads, programs, *, has_separate_cores
     that reads at full speed without tiered storage."""
     archive, steady = loads
     layout, policy = ("separate cores", os.SCHED_IDLE) if has_separate_cores else ("shared cores", os.SCHED_OTHER)
-    alone, uploading, paced, reading = [], [], [], {"archive": [], "local": []}
+    alone, reading = [], {"archive": [], "local": []}
     for _ in range(runs):
         alone.append(produce_p99(cluster, steady, programs))
-        uploading.append(produce_p99(cluster, steady, programs, is_tiered=True) / alone[-1])
-        with (
-            cluster.broker_config("remote.log.manager.fetch.max.bytes.per.second", PACED_RATE),
-            reading_repeatedly(partial(read_archive, cluster, archive, programs), policy),
-        ):
-            paced.append(produce_p99(cluster, steady, programs) / alone[-1])
         for topic, ratios in reading.items():
             with reading_repeatedly(partial(read_archive, cluster, archive, programs, topic), policy):
                 ratios.append(produce_p99(cluster, steady, programs) / alone[-1])
     table.row(f"tiered, {layout}: produce p99 alone", alone, "ms")
-    table.row(f"tiered, {layout}: p99 while uploading", uploading, "x")
-    table.row(f"tiered, {layout}: p99 during remote reads at {PACED_RATE // 10**6} MB/s", paced, "x")
     table.row(f"tiered, {layout}: p99 during remote reads", reading["archive"], "x")
     table.row(f"tiered, {layout}: p99 during local reads", reading["local"], "x")
 
@@ -220,7 +212,9 @@ def measure_consumer_memory(table, cluster, archive, programs):
     table.row(f"tiered: peak memory with {CONSUMERS} remote consumers", status(pid, "VmHWM"), "MB", digits=0)
 
 
-def measure_on_s3(table, runs, archive, steady, programs):
+@contextlib.contextmanager
+def cluster_on_s3(archive, programs):
+    """Starts SeaweedFS, the relay and one broker, and uploads the archive."""
     with contextlib.ExitStack() as stack:
         store = SeaweedFS(PORT_BASE + 50, identities=[{"name": "anonymous", "actions": ["Read"]}])
         stack.callback(store.stop)
@@ -231,6 +225,49 @@ def measure_on_s3(table, runs, archive, steady, programs):
         settings = {"log_flush_before_ack": "false", "remote_log_reader_cache_bytes": CACHE_BYTES}
         cluster = stack.enter_context(TieredCluster(1, url, deleted_topic_retention_ms=0, **settings))
         create_archive(cluster.start(), archive, programs)
+        yield cluster, store, relay
+
+
+def idle_seconds():
+    with open("/proc/stat") as file:
+        return sum(map(int, file.readline().split()[4:6])) / os.sysconf("SC_CLK_TCK")
+
+
+def measure_paced_latency(table, runs, programs):
+    """Measures the produce latency during uploads, and during remote reads at a rate that leaves the cores half idle."""
+    if not WEED:
+        print("Tiered storage was not measured on S3, because SeaweedFS is not installed.", flush=True)
+        return
+    # The archive is larger than the cache, so each pass downloads the archive again.
+    archive, steady = replace(ARCHIVE, records=400_000), replace(STEADY, records=80_000)
+    phases = ("alone", "while uploading", f"during remote reads at {PACED_RATE // 10**6} MB/s")
+    p99, idle = ({phase: [] for phase in phases} for _ in range(2))
+
+    def measure_phase(phase, **options):
+        began, idle_before = time.monotonic(), idle_seconds()
+        p99[phase].append(produce_p99(cluster, steady, programs, **options))
+        idle[phase].append(100 * (idle_seconds() - idle_before) / (time.monotonic() - began) / os.cpu_count())
+
+    with (
+        cluster_on_s3(archive, programs) as (cluster, _, _),
+        cluster.broker_config("remote.log.manager.fetch.max.bytes.per.second", PACED_RATE),
+    ):
+        for _ in range(runs):
+            # The writeback of the previous phase must not delay the producer.
+            os.sync()
+            measure_phase(phases[0])
+            with reading_repeatedly(partial(read_archive, cluster, archive, programs), os.SCHED_OTHER):
+                measure_phase(phases[2])
+            measure_phase(phases[1], is_tiered=True)
+    for phase in phases:
+        table.row(f"tiered: produce p99 {phase}", p99[phase], "ms")
+        table.row("  idle time of the cores", idle[phase], "%", digits=0)
+        if phase != phases[0]:
+            table.row("  p99 / p99 alone", [a / b for a, b in zip(p99[phase], p99[phases[0]])], "x")
+
+
+def measure_on_s3(table, runs, archive, steady, programs):
+    with cluster_on_s3(archive, programs) as (cluster, store, relay):
         logs = {key: len(store.get(key)) for key in store.keys("bench") if key.endswith(".log")}
         plain, consumed = [], []
         for _ in range(runs):

@@ -67,7 +67,8 @@ public struct BucketOwner: Hashable, Sendable {
                 let replaced = String(value.prefix { $0 != ":" })
                 startRenewals.append(
                     StartRenewal(
-                        replacedToken: replaced, token: String(value.dropFirst(replaced.count + 1))))
+                        replacedToken: replaced, token: String(value.dropFirst(replaced.count + 1)))
+                )
             default: continue
             }
         }

@@ -129,14 +129,16 @@ package struct BackupAccess: Sendable {
     /// - Parameters:
     ///   - readsChunks: Whether to read all records, so that the verdict also covers corrupt objects.
     ///   - starts: The first offset that the restore reads from the backup, if earlier records stay in tiered storage.
-    func verdict(on source: LocatedPoint, readsChunks: Bool = false, starts: [LogID: Offset] = [:]) async throws(ToolFailure)
+    func verdict(on source: LocatedPoint, readsChunks: Bool = false, starts: [LogID: Offset] = [:])
+        async throws(ToolFailure)
         -> RestoreVerdict
     {
         var verdict = RestoreVerdict(source.point)
         let missing = source.chain.missingObject?.sequence ?? .max
         guard readsChunks || source.sequences.contains(missing) else { return verdict }
         verdict.lostRanges = try await read(
-            RestoreSelection(source.point.partitions, of: source.point, restored: starts), in: source.sequences,
+            RestoreSelection(source.point.partitions, of: source.point, restored: starts),
+            in: source.sequences,
             of: source.chain, readsChunks: readsChunks)
         return verdict
     }

@@ -30,14 +30,17 @@ package struct ClusterRestore: Sendable {
     /// - Parameter bucket: The bucket in which the uploaded records of tiered topics stay, or nil to restore all
     ///   records to the disks.
     package init(
-        url: String, brokers: Set<BrokerID>, replicationFactor: Int? = nil, attaching bucket: Bucket? = nil,
+        url: String, brokers: Set<BrokerID>, replicationFactor: Int? = nil,
+        attaching bucket: Bucket? = nil,
         _ arguments: Arguments,
         on host: ToolContext
     ) async throws(ToolFailure) {
         (self.arguments, self.host) = (arguments, host)
         backup = try BackupAccess(url: url, arguments, on: host)
         source = try await backup.findPoint(arguments)
-        if let bucket { attachment = try await RestoreAttachment(source, in: backup, bucket: bucket) }
+        if let bucket {
+            attachment = try await RestoreAttachment(source, in: backup, bucket: bucket)
+        }
         do {
             plan = try RestorePlan(
                 source.point, brokers: brokers, replicationFactor: replicationFactor,
@@ -101,7 +104,9 @@ package struct ClusterRestore: Sendable {
             nodeID: formatter.nodeID, logDirectories: logDirectories,
             metadataDirectory: formatter.metadataDirectory, on: host.fileSystem)
         do {
-            return try NodeRestore(plan, from: source, in: backup.location, into: directories, localStarts: attachment?.localStarts ?? [:])
+            return try NodeRestore(
+                plan, from: source, in: backup.location, into: directories,
+                localStarts: attachment?.localStarts ?? [:])
         } catch {
             throw .failed(error.description)
         }

@@ -29,11 +29,13 @@ struct RestoreAttachment: Sendable {
     private let bucket: Bucket
 
     /// Compares the bucket with the restore point, and decides which records stay in the bucket.
-    init(_ source: LocatedPoint, in backup: BackupAccess, bucket: Bucket) async throws(ToolFailure) {
+    init(_ source: LocatedPoint, in backup: BackupAccess, bucket: Bucket) async throws(ToolFailure)
+    {
         self.bucket = bucket
         let topics = source.point.tieredTopics
         guard !topics.isEmpty else {
-            throw .failed("Nothing was restored, because this point has no tiered topic. Omit --attach.")
+            throw .failed(
+                "Nothing was restored, because this point has no tiered topic. Omit --attach.")
         }
         var segments: [LogID: [StoredTopic.Segment]] = [:]
         var prefixes: [LogID: RemotePrefix] = [:]
@@ -53,7 +55,8 @@ struct RestoreAttachment: Sendable {
         report += topics.flatMap { lines(for: $0, segments: segments, prefixes: prefixes) }
         report.append(
             "The new cluster neither uploads nor deletes objects in \(url), and the source cluster can still delete "
-                + "them. Once the source cluster has stopped for good, run martlet tiered-storage take-over.")
+                + "them. Once the source cluster has stopped for good, run martlet tiered-storage take-over."
+        )
         configs.append(
             ConfigRecord(
                 resourceType: ConfigRecord.brokerResource, resourceName: "",
@@ -69,7 +72,9 @@ struct RestoreAttachment: Sendable {
         let keys = bucket.manager.keys
         let prefix = keys.topicPrefix(topic: log.partition.topic.text, topicID: log.topicID.uuid)
         let inventory = BucketInventory(try await bucket.listObjects(prefix: prefix), keys: keys)
-        guard let topic = try await bucket.readTopics(of: inventory.segments).first else { return [] }
+        guard let topic = try await bucket.readTopics(of: inventory.segments).first else {
+            return []
+        }
         report += topic.damage.map { "Warning: \(topic.label): \($0)" }
         return topic.segments
     }
@@ -83,13 +88,16 @@ struct RestoreAttachment: Sendable {
             let epoch = RestorePlan.firstEpoch(
                 ofAttached: partitions, lastStoredEpoch: stored.map(\.lastEpoch).max() ?? .zero)
         else {
-            throw .failed("\(topic) cannot be attached, because its leader epochs are too high. Omit --attach.")
+            throw .failed(
+                "\(topic) cannot be attached, because its leader epochs are too high. Omit --attach."
+            )
         }
         let boundary = RestoreBoundary(
             topicID: log.topicID, firstEpoch: epoch,
             endOffsets: partitions.map(\.cut.offsets.upperBound))
         guard boundary.text.utf8.count <= Self.configBytesMax else {
-            throw .failed("\(topic) cannot be attached, because it has too many partitions. Omit --attach.")
+            throw .failed(
+                "\(topic) cannot be attached, because it has too many partitions. Omit --attach.")
         }
         firstEpochs[topic] = epoch
         configs.append(
@@ -149,7 +157,9 @@ struct RestoreAttachment: Sendable {
         let manifest = try await bucket.perform {
             $0.readManifest(of: RemoteSegment(name: segment.listed.name), completion: $1)
         }
-        let epochs = try await bucket.perform { $0.readIndex(.leaderEpoch, of: manifest, completion: $1) }
+        let epochs = try await bucket.perform {
+            $0.readIndex(.leaderEpoch, of: manifest, completion: $1)
+        }
         let producers = try await bucket.perform {
             $0.readIndex(.producerSnapshot, of: manifest, completion: $1)
         }
@@ -167,7 +177,8 @@ struct RestoreAttachment: Sendable {
     /// Adds a damaged object to the report. Throws if the error has another cause, such as an outage of the store.
     private mutating func reportDamage(_ error: RemoteStorageError) throws(ToolFailure) {
         guard error.isDamage else {
-            throw .failed("Nothing was restored, because the bucket cannot be read: \(error.description)")
+            throw .failed(
+                "Nothing was restored, because the bucket cannot be read: \(error.description)")
         }
         report.append("Warning: \(error.description)")
     }
@@ -189,7 +200,8 @@ struct RestoreAttachment: Sendable {
             RestoreSelection(selected, of: source.point), in: source.sequences, of: source.chain
         ) { [bucket] object in
             for case .records(let chunk) in object.parts {
-                guard let manifest = prefixes[chunk.log]?.manifest, let offsets = lastOffsets[chunk.log]
+                guard let manifest = prefixes[chunk.log]?.manifest,
+                    let offsets = lastOffsets[chunk.log]
                 else { continue }
                 switch await Self.compare(chunk, at: offsets, withEndOf: manifest, in: bucket) {
                 case .success(let isEqual): if isEqual { confirmed.insert(chunk.log) }
@@ -235,7 +247,9 @@ struct RestoreAttachment: Sendable {
             localCount += offsets.upperBound - localStart
             size += prefixes[partition.id]?.size ?? 0
             laterCount += stored.count { $0.metadata.endOffset >= offsets.upperBound }
-            if stored.contains(where: { (localStart..<offsets.upperBound).contains($0.metadata.endOffset) }) {
+            if stored.contains(where: {
+                (localStart..<offsets.upperBound).contains($0.metadata.endOffset)
+            }) {
                 warnings.append(
                     "Warning: \(partition.log.partition) is restored to the disks from offset \(localStart.rawValue) "
                         + "on, because the segment with that offset is missing, deleted, damaged or different from "

@@ -70,9 +70,11 @@ package enum RestoreCommand: Tool {
             )
         }
         let attaches = arguments.has("attach")
-        let bucket = attaches ? try Bucket(configFile: try arguments.required("config"), on: host) : nil
+        let bucket =
+            attaches ? try Bucket(configFile: try arguments.required("config"), on: host) : nil
         var restore = try await ClusterRestore(
-            url: url, brokers: brokers, replicationFactor: factor, attaching: bucket, arguments, on: host)
+            url: url, brokers: brokers, replicationFactor: factor, attaching: bucket, arguments,
+            on: host)
         restore.chosenClusterID = arguments.value("cluster-id")
         formatter.clusterID = restore.clusterID
         let hasOtherNodes =

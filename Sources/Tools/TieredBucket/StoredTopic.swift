@@ -27,13 +27,17 @@ package struct StoredTopic {
     package var label: String { "\(name) (\(id))" }
 
     /// Returns the segments of each partition in ascending order of start offset, with the lowest partition first.
-    package func partitions(where isIncluded: (Segment) -> Bool) -> [(number: Int32, segments: [Segment])] {
+    package func partitions(where isIncluded: (Segment) -> Bool) -> [(
+        number: Int32, segments: [Segment]
+    )] {
         Dictionary(grouping: segments.filter(isIncluded), by: \.partition)
             .map { (number: $0.key, segments: $0.value) }.sorted { $0.number < $1.number }
     }
 
     /// Splits the segments of one partition at each offset that no segment contains.
-    package static func runs(of segments: [Segment]) -> [(offsets: Range<Offset>, segments: [Segment])] {
+    package static func runs(of segments: [Segment]) -> [(
+        offsets: Range<Offset>, segments: [Segment]
+    )] {
         var runs: [(offsets: Range<Offset>, segments: [Segment])] = []
         for segment in segments {
             let offsets = segment.metadata.offsets
@@ -52,7 +56,9 @@ package struct StoredTopic {
     /// leader epoch can end below a discarded segment.
     package static func newest(among segments: [Segment]) -> Segment? {
         segments.max {
-            ($0.metadata.lastEpoch, $0.metadata.endOffset) < ($1.metadata.lastEpoch, $1.metadata.endOffset)
+            ($0.metadata.lastEpoch, $0.metadata.endOffset) < (
+                $1.metadata.lastEpoch, $1.metadata.endOffset
+            )
         }
     }
 
@@ -74,7 +80,9 @@ extension Bucket {
     package func listObjects(prefix: String? = nil) async throws(ToolFailure) -> [ObjectSummary] {
         do {
             return try await request {
-                $0.listAll(prefix: prefix ?? manager.keys.prefix, countLimit: Self.objectsMax, completion: $1)
+                $0.listAll(
+                    prefix: prefix ?? manager.keys.prefix, countLimit: Self.objectsMax,
+                    completion: $1)
             }
         } catch {
             throw .failed("The bucket cannot be read: \(error.description)")

@@ -105,6 +105,8 @@ struct TieredLogTests {
         let segment = try #require(leader.log.sealedSegments.first)
         let source = try leader.log.uploadSource(for: segment, now: 1000)
         #expect(source.transactionIndex.count == AbortedTransaction.size)
+        #expect(
+            leader.log.storedSnapshot(atEndOf: segment)?.read(now: 1000) == source.producerSnapshot)
         let state = try LogContinuation(
             at: 2, leaderEpochs: source.leaderEpochs, producerSnapshot: source.producerSnapshot,
             producerExpiration: .hours(1), now: 1000)

@@ -16,6 +16,7 @@ from support.storage.tiering import (
     TIMEOUT,
     TieredCluster,
     TieredTestCase,
+    aiven_settings,
     local_segments,
     objects_in,
     read_numbers,
@@ -78,6 +79,37 @@ class Ownership(BucketTestCase):
         self.assert_doctor_reports("remote-upload", "has no broker at this broker's address")
         self.assert_reads("orders", range(130))
         self.assertEqual(self.contents(), before)
+
+    def test_a_copy_on_the_same_addresses_that_starts_first_deletes_nothing_once_the_original_has_run(self):
+        def swap_clusters():
+            self.node.kill()
+            for old, new in (self.data, "other"), ("stopped", self.data), ("other", "stopped"):
+                os.rename(os.path.join(self.cluster.directory, old), os.path.join(self.cluster.directory, new))
+            self.start()
+
+        self.cluster.create_tiered_topic("orders")
+        token = eventually(self.token, "the first token")
+        self.node.kill()
+        shutil.copytree(self.data, os.path.join(self.cluster.directory, "stopped"))
+        self.start()
+        eventually(lambda: self.token() != token, "the renewal by the copy")
+        swap_clusters()
+        owner = pathlib.Path(self.bucket, "martlet-cluster-id")
+        eventually(lambda: "disputed" in owner.read_text(), "the dispute by the original")
+        swap_clusters()
+        token = self.token()
+        self.cluster.alter_topic("orders", "retention.bytes=1000")
+        self.assert_doctor_reports("remote-delete", "either may be a copy of the other")
+        # Each renewal takes two runs of the periodic tasks, so the copy's probation after its start has then ended.
+        for number in range(4):
+            self.cluster.alter_topic("orders", f"retention.bytes={1001 + number}")
+            token = eventually(lambda token=token: self.token() != token and self.token(), "a renewal")
+        self.assertEqual(objects_in(self.bucket, "orders", "deleted"), [])
+        swap_clusters()
+        self.command("take-over")
+        self.assert_reads("orders", range(100))
+        self.cluster.delete_records("orders", 26)
+        self.wait_for_marks("orders", 1)
 
     def test_outdated_cluster_metadata_deletes_nothing_until_the_cluster_takes_over(self):
         self.cluster.create_tiered_topic("orders", 30)
@@ -179,6 +211,8 @@ class Rebuilding(BucketTestCase):
         output = self.command("attach", "--as-owner", status=1)
         for text in f"{manifest.name} is corrupt", "damaged-0: The bucket has no intact segment", "notes.txt":
             self.assertIn(text, output)
+        too_many_replicas = ("--topic", "orders", "--replication-factor", "2")
+        self.assertIn("has not taken it over", self.command("attach", "--as-owner", *too_many_replicas, status=1))
         self.assertIn("orders-0: offsets 26 to 77", self.command("attach", "--read-only", "--accept-loss"))
         self.assert_reads("orders", range(26, 78))
         self.assertIn(value(52), eventually(lambda: self.cluster.fetch("damaged", 52)[0]["Records"], "records"))
@@ -211,20 +245,40 @@ class ThreeNewBrokers(BucketTestCase):
 
 
 class ReadAhead(TieredTestCase):
-    def test_a_consumer_of_many_partitions_makes_the_broker_download_each_byte_about_once(self):
-        url = f"file://{self.new_bucket()}"
-        self.cluster = self.enterContext(TieredCluster(1, url, remote_log_reader_cache_bytes=8 << 20)).start(TIMEOUT)
+    def create_partitions(self, **settings):
+        self.bucket = self.new_bucket()
+        self.cluster = self.enterContext(TieredCluster(1, f"file://{self.bucket}", **settings)).start(TIMEOUT)
         partitions = range(12)
         self.cluster.create_topic("orders", len(partitions), **TIERED_TOPIC)
         for partition in partitions:
             self.cluster.fill("orders", range(80), partition=partition)
         for partition in partitions:
             self.cluster.wait_until_tiered("orders", partition)
+        return partitions
 
-        def bytes_read():
-            return int(pathlib.Path(f"/proc/{self.cluster.nodes[1].process.pid}/io").read_text().split()[1])
+    def bytes_read(self):
+        return int(pathlib.Path(f"/proc/{self.cluster.nodes[1].process.pid}/io").read_text().split()[1])
 
-        before, delivered = bytes_read(), 0
+    def test_compressed_chunks_that_do_not_fit_into_the_cache_together_are_downloaded_about_once(self):
+        settings = {**aiven_settings(), "rsm.config.chunk.size": 300_000, "remote.log.reader.cache.bytes": 2 << 20}
+        offsets = dict.fromkeys(self.create_partitions(**settings), 0)
+        before = self.bytes_read()
+        with RawClient(self.cluster.port(1), timeout=TIMEOUT) as client:
+            while offsets:
+                wanted = [{"Partition": n, "FetchOffset": at, "PartitionMaxBytes": 50_000} for n, at in offsets.items()]
+                topics = [{"Topic": "orders", "Partitions": wanted}]
+                response = client.call("Fetch", 12, MaxWaitMs=60_000, MinBytes=1, MaxBytes=1 << 20, Topics=topics)
+                for entry in response["Responses"][0]["Partitions"]:
+                    self.assertEqual(entry["ErrorCode"], 0)
+                    # As in a fetch session, a partition that has returned records moves to the end of the request.
+                    if entry["Records"] and (offset := offsets.pop(entry["PartitionIndex"]) + 1) < 78:
+                        offsets[entry["PartitionIndex"]] = offset
+        stored = sum(map(os.path.getsize, objects_in(self.bucket, "orders", "log")))
+        self.assertLess(self.bytes_read() - before, 1.3 * stored)
+
+    def test_a_consumer_of_many_partitions_makes_the_broker_download_each_byte_about_once(self):
+        partitions = self.create_partitions(remote_log_reader_cache_bytes=8 << 20)
+        before, delivered = self.bytes_read(), 0
         # The consumer stops in the middle of the remote records, so that an excessive read-ahead is wasted.
         with RawClient(self.cluster.port(1), timeout=TIMEOUT) as client:
             for offset in range(52):
@@ -234,4 +288,4 @@ class ReadAhead(TieredTestCase):
                     response = client.call("Fetch", 12, MaxWaitMs=60_000, MinBytes=1, Topics=topics)
                     delivered += len(response["Responses"][0]["Partitions"][0]["Records"])
         self.assertGreater(delivered, 52 * len(partitions) * RECORD_SIZE)
-        self.assertLess(bytes_read() - before, 1.3 * delivered)
+        self.assertLess(self.bytes_read() - before, 1.3 * delivered)

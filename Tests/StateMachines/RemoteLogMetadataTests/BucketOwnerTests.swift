@@ -41,6 +41,36 @@ import Testing
         }
     }
 
+    @Test
+    func `only a cluster that shares the token from before the owner's start may be the original`()
+    {
+        var renewed = owner
+        // The first renewal follows a start at offset 80. The second renewal is periodic.
+        for (token, offset) in [("t3", Offset(85)), ("t4", Offset(90))] {
+            renewed.renew(
+                token: token, issuedAt: offset, startOffset: Offset(80), now: Timestamp(0))
+        }
+        renewed.isDisputed = true
+        #expect(BucketOwner(parsing: renewed.text) == renewed)
+        let cases: [(tokens: [String], mayBeOriginal: Bool)] = [
+            (["t1", "t2"], true), (["t2", "other"], true), (["t1"], false), (["t2", "t3"], false),
+        ]
+        for (tokens, mayBeOriginal) in cases {
+            #expect(renewed.mayBeCopy(ofClusterWith: tokens) == mayBeOriginal)
+        }
+    }
+
+    @Test
+    func
+        `a cluster without tokens may be the original of an owner that has issued the first token`()
+    {
+        var first = BucketOwner(clusterID: "cluster")
+        first.renew(token: "t0", issuedAt: Offset(5), startOffset: Offset(1), now: Timestamp(0))
+        let parsed = BucketOwner(parsing: first.text)
+        let results = [[], ["t0"], (1...16).map { "t\($0)" }].map(parsed.mayBeCopy)
+        #expect(results == [true, false, false])
+    }
+
     @Test func `the newest tokens and the token in the store are never obsolete`() {
         let tokens = (1...32).map { "t\($0)" }
         #expect(owner.obsoleteTokens(among: tokens.dropLast()).isEmpty)

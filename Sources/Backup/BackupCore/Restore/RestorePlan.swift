@@ -70,7 +70,8 @@ package struct RestorePlan: Sendable {
             let (name, id) = (source.log.partition, source.log.topicID)
             let raised = Int64(max(source.cut.leaderEpoch.rawValue, 0)) + Int64(Self.epochIncrease)
             // The closing batches get the epoch below the partition's epoch.
-            let epoch = Int32(clamping: attachedEpochs[name.topic].map { Int64($0.rawValue) + 1 } ?? raised)
+            let epoch = Int32(
+                clamping: attachedEpochs[name.topic].map { Int64($0.rawValue) + 1 } ?? raised)
             partitions.append(
                 Partition(
                     name: name,
@@ -238,7 +239,8 @@ package struct RestorePlan: Sendable {
             } else if case .config(let config) = record {
                 let adapted = replicationFactors[config.resourceName].flatMap {
                     config.adapted(
-                        toReplicationFactor: $0, isTiered: attachedTopics.contains(config.resourceName))
+                        toReplicationFactor: $0,
+                        isTiered: attachedTopics.contains(config.resourceName))
                 }
                 if let adapted { records.append(.config(adapted)) }
             } else if case .accessControlEntry(var entry) = record {

@@ -60,7 +60,8 @@ package final class NodeRestore {
         partitions = plan.partitions.filter { $0.replicas.contains(directories.nodeID) }
         let sequence = plan.point.manifest.name.sequence
         let starts = localStarts.map { " \($0.key.rawValue):\($0.value.offset.rawValue)" }.sorted()
-        let place = Array("\(directories.nodeID.rawValue) \(directories.logDirectories)\(starts.joined())".utf8)
+        let place = Array(
+            "\(directories.nodeID.rawValue) \(directories.logDirectories)\(starts.joined())".utf8)
         let layout = "\(plan.layoutID)-\(CRC32C.checksum(place))"
         progress = RestoreProgress(layout: layout, pointSequence: sequence)
         let stored = try onDisk {

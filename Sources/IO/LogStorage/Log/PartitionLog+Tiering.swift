@@ -65,8 +65,12 @@ public struct StoredProducerSnapshot: Sendable {
     /// on disk I/O. After a nil result, `PartitionLog.uploadSource` reports the failure or rebuilds the snapshot.
     public func read(now: Timestamp) -> SharedBytes? {
         do {
-            guard let bytes = try AtomicFile(fileSystem: fileSystem, path: path).read() else { return nil }
-            return try ProducerStateTable(snapshot: bytes, at: offset, expiration: expiration, now: now).snapshot()
+            guard let bytes = try AtomicFile(fileSystem: fileSystem, path: path).read() else {
+                return nil
+            }
+            return try ProducerStateTable(
+                snapshot: bytes, at: offset, expiration: expiration, now: now
+            ).snapshot()
         } catch {
             return nil
         }
@@ -112,7 +116,9 @@ extension PartitionLog {
     /// - Parameter producerSnapshot: The result of reading `storedSnapshot`. If the value is nil, this method reads or
     ///   rebuilds the snapshot, and blocks on disk I/O.
     /// - Throws: `missingRecords` if the log has lost records before the end of the segment.
-    public func uploadSource(for sealed: SealedSegment, producerSnapshot: SharedBytes? = nil, now: Timestamp) throws(LogError)
+    public func uploadSource(
+        for sealed: SealedSegment, producerSnapshot: SharedBytes? = nil, now: Timestamp
+    ) throws(LogError)
         -> SegmentUploadSource
     {
         try checkOpen()
@@ -132,7 +138,8 @@ extension PartitionLog {
             snapshot = producerSnapshot
         } else {
             let stored = try readSnapshot(end, now)
-            snapshot = try producerState(before: segments[index + 1], from: stored, now: now).snapshot()
+            snapshot = try producerState(before: segments[index + 1], from: stored, now: now)
+                .snapshot()
         }
         return SegmentUploadSource(
             path: segments[index].path(.log), newestTime: try segments[index].newestTime(),

@@ -31,7 +31,8 @@ extension Partition {
     /// Reads the records for a fetch whose offset is only in tiered storage, and returns `partial` with these records
     /// added. `partial` already contains the partition's offsets, such as the high watermark.
     func readRemote(
-        _ target: FetchPartitionParams, for reader: FetchClient, limit: (bytes: Int, minOneBatch: Bool),
+        _ target: FetchPartitionParams, for reader: FetchClient,
+        limit: (bytes: Int, minOneBatch: Bool),
         hasWaited: Bool, into partial: FetchPartitionResult
     ) -> FetchPartitionResult {
         var result = partial

@@ -197,12 +197,14 @@ final class RemoteReadCache: Sendable {
     }
 
     /// Replaces downloaded records with their end from `position` on, which is all that their reader still needs.
-    func keepEnd(of records: DownloadedRecords, in segment: UUID, from position: Int, now: Instant) {
+    func keepEnd(of records: DownloadedRecords, in segment: UUID, from position: Int, now: Instant)
+    {
         let end = DownloadedRecords(endOf: records, from: position)
         let old = Key(segment: segment, part: .records(records.positions))
         let new = Key(segment: segment, part: .records(end.positions))
         state.withLock { state in
-            guard var entry = state.entries[old], case .success? = entry.result, state.entries[new] == nil
+            guard var entry = state.entries[old], case .success? = entry.result,
+                state.entries[new] == nil
             else { return }
             state.remove(old)
             entry.result = .success(.records(end))

@@ -89,11 +89,16 @@ extension TieredPartition {
     }
 
     /// Reads the producer snapshot of `segment` on the directory's background thread, and then starts the copy.
-    private func readSnapshotAndCopy(_ segment: SealedSegment, then end: @escaping (RemoteLogFailure?) -> Void) {
+    private func readSnapshotAndCopy(
+        _ segment: SealedSegment, then end: @escaping (RemoteLogFailure?) -> Void
+    ) {
         let resume = context.callback { [self] (snapshot: SharedBytes?) in
             do throws(LogError) {
-                guard mayLead, let next = try nextCopy(), next.segment == segment else { return end(nil) }
-                try startCopy(of: segment, offsets: next.offsets, producerSnapshot: snapshot, then: end)
+                guard mayLead, let next = try nextCopy(), next.segment == segment else {
+                    return end(nil)
+                }
+                try startCopy(
+                    of: segment, offsets: next.offsets, producerSnapshot: snapshot, then: end)
             } catch {
                 end(RemoteLogFailure(.localLog, "\(error)"))
             }
@@ -109,7 +114,8 @@ extension TieredPartition {
         guard manager.replicaManager.descriptors.mayOpenFiles() else {
             return end(RemoteLogFailure(.localLog, "The broker has too few file descriptors."))
         }
-        let source = try partition.log.uploadSource(for: segment, producerSnapshot: producerSnapshot, now: context.loop.wallTime)
+        let source = try partition.log.uploadSource(
+            for: segment, producerSnapshot: producerSnapshot, now: context.loop.wallTime)
         guard
             let metadata = RemoteSegmentMetadata(
                 id: UUID.random { context.node.world.entropy.next() }, offsets: offsets,

@@ -85,7 +85,9 @@ extension TieredPartition {
     func part(at offset: Offset, in remote: RemoteLog) throws(ReadInterruption) -> RemoteLog.Part {
         if let part = remote.part(at: offset) { return part }
         if !isLoaded, loading.failure == nil { throw .downloading }
-        if recovering.isRunning, recovering.failure == nil, lacksAttachedSegments { throw .downloading }
+        if recovering.isRunning, recovering.failure == nil, lacksAttachedSegments {
+            throw .downloading
+        }
         throw .failed(
             loading.failure
                 ?? RemoteLogFailure(

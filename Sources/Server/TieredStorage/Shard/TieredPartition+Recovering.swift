@@ -77,7 +77,9 @@ extension TieredPartition {
             of: name, logEnd: log.logEndOffset, leaderEpoch: leaderEpoch, service: service,
             context: context, completion: completion)
         if let boundary = restoreBoundary {
-            let (number, localStart) = (name.key.partition, log.logEndOffset > .zero ? log.logStartOffset : nil)
+            let (number, localStart) = (
+                name.key.partition, log.logEndOffset > .zero ? log.logStartOffset : nil
+            )
             discovery.isExcluded = { boundary.excludes($0, of: number, localStart: localStart) }
         }
         return discovery
@@ -98,7 +100,9 @@ extension TieredPartition {
 
     /// Indexes the segments that a restore has left in the bucket. The leader accepts writes in the meantime.
     func indexAttachedSegments() {
-        guard mayLead, recovering.mayStart(at: context.loop.now), lacksAttachedSegments else { return }
+        guard mayLead, recovering.mayStart(at: context.loop.now), lacksAttachedSegments else {
+            return
+        }
         discovery { [self] failure in
             // After a failure, the next run of the periodic tasks repeats the search.
             finish(\.recovering, "indexAttachedSegments", failure ?? missingMetadata) {}

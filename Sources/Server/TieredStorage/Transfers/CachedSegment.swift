@@ -110,7 +110,9 @@ struct CachedSegment {
 
     /// Returns the positions of the cache entry that contains `position`, or nil if there is no such entry.
     private func cachedRange(at position: Int, _ ranges: DownloadRanges) -> Range<Int>? {
-        func isCached(_ range: Range<Int>) -> Bool { service.readCache.contains(key(.records(range))) }
+        func isCached(_ range: Range<Int>) -> Bool {
+            service.readCache.contains(key(.records(range)))
+        }
         return ranges.ranges(containing: position).first(where: isCached)
             ?? ranges.ends(from: position).first(where: isCached)
     }
@@ -185,7 +187,9 @@ struct CachedSegment {
     ) throws(ReadInterruption) {
         let (cache, start) = (service.readCache, positions.lowerBound)
         let size = needed.filter { !cache.contains($0.key) }.reduce(0) { $0 + $1.size }
-        guard size > 0, !cache.admitsChunks(size: size, hasWaited: hasWaited, now: loop.now) else { return }
+        guard size > 0, !cache.admitsChunks(size: size, hasWaited: hasWaited, now: loop.now) else {
+            return
+        }
         if let records = source(at: start)?.records, records.positions.lowerBound < start {
             cache.keepEnd(of: records, in: metadata.id, from: start, now: loop.now)
         }

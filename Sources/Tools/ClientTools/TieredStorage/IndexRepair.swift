@@ -51,9 +51,10 @@ struct IndexRepair {
             let (partition, key) = (
                 TopicPartition(topic.name, number), PartitionKey(topic.id, number)
             )
-            let candidates = unindexed?.segments.filter {
-                $0.partition == number && boundary?.excludes($0.metadata, of: number) != true
-            } ?? []
+            let candidates =
+                unindexed?.segments.filter {
+                    $0.partition == number && boundary?.excludes($0.metadata, of: number) != true
+                } ?? []
             let added: [StoredTopic.Segment]
             let remaining: [Range<Offset>]
             do throws(ClientError) {

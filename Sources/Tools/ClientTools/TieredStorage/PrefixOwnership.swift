@@ -56,7 +56,8 @@ struct PrefixOwnership {
     /// Throws unless the cluster may change the bucket.
     func require() async throws(ToolFailure) {
         let owner = try await readOwner()
-        let dispute = owner?.isDisputed == true ? "Another cluster disputes the ownership of \(url)." : nil
+        let dispute =
+            owner?.isDisputed == true ? "Another cluster disputes the ownership of \(url)." : nil
         guard let denial = try await denial(by: owner) ?? dispute else { return }
         throw .failed(
             "\(denial) Correct --config or --bootstrap-server, or run martlet tiered-storage take-over."

@@ -213,8 +213,11 @@ package enum TieredStorageCommand: Tool {
                 try await create(plan.attachments)
             } catch {
                 guard case .failed(let cause) = error else { throw error }
-                let state = isOwner ? "" : " This cluster does not change the bucket, and has not taken it over."
-                throw .failed("\(cause)\(state) Run the command again to attach the remaining topics.")
+                let state =
+                    isOwner
+                    ? "" : " This cluster does not change the bucket, and has not taken it over."
+                throw .failed(
+                    "\(cause)\(state) Run the command again to attach the remaining topics.")
             }
             if takesOver, !isOwner { try await ownership.takeOver() }
             print([
