@@ -8,7 +8,7 @@ extension RestoreVerdict {
     /// The text that every command prints for this verdict.
     var lines: [String] {
         let rows = topics.map { [$0.name.text, String($0.partitionCount), String($0.offsetCount)] }
-        let lost = losses.map {
+        let lost = (losses + shortenings).map {
             "\($0.sentence) This point lacks records that --time \($0.before.iso8601) has."
         }
         let unread = unreadPartitions.map { $0.unread.sentence(for: $0.partition) }
@@ -45,6 +45,7 @@ extension BackupTimeline.Event {
         case .recreated: "\(topic) was deleted and created again \(period), when it had \(size)."
         case .rewound:
             "\(topic) returned to an earlier state \(period), in partitions that had \(size)."
+        case .shortened: "Retention or DeleteRecords removed \(size) of \(topic) \(period)."
         case .unlistedLosses: "More topics, which had \(size), were deleted or rewound \(period)."
         case .outage: "The backup took no point \(period)."
         case .clockSetBack:

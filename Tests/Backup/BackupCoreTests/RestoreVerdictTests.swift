@@ -82,9 +82,19 @@ struct RestoreVerdictTests {
     @Test mutating func `records that retention has deleted are not a loss`() throws {
         try addPoint([Log()], atSecond: 1)
         try addPoint([Log(start: 15, end: 20)], atSecond: 2)
-        #expect(events == [])
+        #expect(losses == [])
         #expect(verdict.topics[0].offsetCount == 5)
         #expect(verdict.warnings == [])
+    }
+
+    @Test mutating func `the verdict names the largest deletion that has removed most of a topic`() throws {
+        let steps: [(start: Int64, end: Int64, reported: [Int64])] = [
+            (0, 10, []), (5, 20, []), (19, 30, [14]), (30, 90, [14]), (90, 90, [60]),
+        ]
+        for (second, step) in steps.enumerated() {
+            try addPoint([Log(start: step.start, end: step.end)], atSecond: Int64(second + 1))
+            #expect(verdict.shortenings.map { $0.offsetCount } == step.reported)
+        }
     }
 
     @Test(arguments: [false, true])

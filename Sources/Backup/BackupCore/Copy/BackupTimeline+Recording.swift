@@ -38,6 +38,7 @@ extension BackupTimeline {
             added += Self.topicEvents(from: old, to: new, compactedLogs: compactedLogs)
         }
         let firstKey = (entries.keys.max() ?? Self.unlistedKey) + 1
+        added += replaceSmallerShortenings(by: Self.shortenings(from: old, to: new))
         for (index, event) in added.enumerated() { entries[firstKey + Int64(index)] = event }
         if !added.isEmpty { clearLosses(ofTopicsIn: new.state) }
         dropExcessEvents(at: new.clockTime)
@@ -91,6 +92,39 @@ extension BackupTimeline {
                     lossExpiry: count > 0 ? expiry(configs[topic] ?? [:], new.clockTime) : .none))
         }
         return events
+    }
+
+    /// Returns an event for each topic that has lost more than half of its offsets because its log start offsets have
+    /// advanced. The backup cannot tell whether that was intended, or the result of a wrong retention or DeleteRecords.
+    private static func shortenings(from old: WrittenPoint, to new: WrittenPoint) -> [Event] {
+        let hasChanged = new.state.cuts.contains {
+            $0.value.offsets.lowerBound != old.state.cuts[$0.key]?.offsets.lowerBound
+        }
+        guard hasChanged else { return [] }
+        let newTopics = new.state.partitionsByTopic
+        return old.state.partitionsByTopic.sorted { $0.key < $1.key }.compactMap { topic, earlier in
+            guard let later = newTopics[topic], later[0].log.topicID == earlier[0].log.topicID else { return nil }
+            let removed = zip(earlier, later).map { earlier, later in
+                let offsets = earlier.cut.offsets
+                return earlier.limited(to: offsets.clamped(to: .zero..<later.cut.offsets.lowerBound))
+            }.offsetCount
+            guard removed > earlier.offsetCount / 2 else { return nil }
+            return Event(
+                kind: .shortened, chain: old.chain, before: old.time, after: new.time, topic: topic,
+                topicID: earlier[0].log.topicID, offsetCount: removed)
+        }
+    }
+
+    /// Keeps only the largest shortening of each topic, so that a topic with a short retention does not fill the
+    /// timeline. Removes the entries that `events` replace, and returns the events to add.
+    private mutating func replaceSmallerShortenings(by events: [Event]) -> [Event] {
+        events.filter { event in
+            guard let known = entries.first(where: { $0.value.kind == .shortened && $0.value.topic == event.topic })
+            else { return true }
+            guard event.offsetCount >= known.value.offsetCount else { return false }
+            entries[known.key] = nil
+            return true
+        }
     }
 
     /// Returns the time at which retention deletes the records that a topic with these configs has at `time`.

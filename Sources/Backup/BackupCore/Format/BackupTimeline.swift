@@ -17,6 +17,8 @@ package struct BackupTimeline: Equatable, Sendable {
             case recreated
             /// Partitions were truncated or returned to an earlier state.
             case rewound
+            /// Retention or DeleteRecords removed more than half of the topic's offsets at once.
+            case shortened
             /// The sum of the losses that did not fit into the timeline.
             case unlistedLosses
             /// The backup took no point although a point was due.
@@ -36,7 +38,8 @@ package struct BackupTimeline: Equatable, Sendable {
         /// The affected topic, or an empty name if the event does not belong to one topic.
         package internal(set) var topic: Identifier = ""
         var topicID = TopicID.zero
-        /// The number of offsets that the affected partitions had before the event.
+        /// The number of offsets that the affected partitions had before the event. If the topic was shortened, the
+        /// value is the number of removed offsets.
         package internal(set) var offsetCount: Int64 = 0
         /// The sum of the end offsets that the affected partitions had before the event.
         var endOffsetSum: Int64 = 0

@@ -20,6 +20,8 @@ package struct RestoreVerdict: Sendable {
     package let topics: [Topic]
     /// The events that have removed records, oldest first. A restore needs the operator's consent to each loss.
     package let losses: [BackupTimeline.Event]
+    /// The events in which retention or DeleteRecords has removed most of a topic. These events do not stop a restore.
+    package let shortenings: [BackupTimeline.Event]
     /// The partitions that the backup could not read for this point, in ascending order.
     package let unreadPartitions: [(partition: TopicPartition, unread: UnreadPartition)]
     /// The offsets that damaged objects have lost, as far as the caller has read the objects.
@@ -52,6 +54,7 @@ package struct RestoreVerdict: Sendable {
             $0.isLoss(at: point.manifest.newestClockTime)
                 && (isSelected($0.topic) || $0.kind == .unlistedLosses)
         }
+        shortenings = events.filter { $0.kind == .shortened && isSelected($0.topic) }
         var warnings = point.state.omissions
         let configs = point.settings.topicConfigs
         let unknown = partitions.keys.sorted().filter { name in
