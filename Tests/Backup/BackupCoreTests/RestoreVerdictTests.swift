@@ -87,7 +87,9 @@ struct RestoreVerdictTests {
         #expect(verdict.warnings == [])
     }
 
-    @Test mutating func `the verdict names the largest deletion that has removed most of a topic`() throws {
+    @Test mutating func `the verdict names the largest deletion that has removed most of a topic`()
+        throws
+    {
         let steps: [(start: Int64, end: Int64, reported: [Int64])] = [
             (0, 10, []), (5, 20, []), (19, 30, [14]), (30, 90, [14]), (90, 90, [60]),
         ]

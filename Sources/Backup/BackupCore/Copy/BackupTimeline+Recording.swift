@@ -103,10 +103,12 @@ extension BackupTimeline {
         guard hasChanged else { return [] }
         let newTopics = new.state.partitionsByTopic
         return old.state.partitionsByTopic.sorted { $0.key < $1.key }.compactMap { topic, earlier in
-            guard let later = newTopics[topic], later[0].log.topicID == earlier[0].log.topicID else { return nil }
+            guard let later = newTopics[topic], later[0].log.topicID == earlier[0].log.topicID
+            else { return nil }
             let removed = zip(earlier, later).map { earlier, later in
                 let offsets = earlier.cut.offsets
-                return earlier.limited(to: offsets.clamped(to: .zero..<later.cut.offsets.lowerBound))
+                return earlier.limited(
+                    to: offsets.clamped(to: .zero..<later.cut.offsets.lowerBound))
             }.offsetCount
             guard removed > earlier.offsetCount / 2 else { return nil }
             return Event(
@@ -119,7 +121,10 @@ extension BackupTimeline {
     /// timeline. Removes the entries that `events` replace, and returns the events to add.
     private mutating func replaceSmallerShortenings(by events: [Event]) -> [Event] {
         events.filter { event in
-            guard let known = entries.first(where: { $0.value.kind == .shortened && $0.value.topic == event.topic })
+            guard
+                let known = entries.first(where: {
+                    $0.value.kind == .shortened && $0.value.topic == event.topic
+                })
             else { return true }
             guard event.offsetCount >= known.value.offsetCount else { return false }
             entries[known.key] = nil
