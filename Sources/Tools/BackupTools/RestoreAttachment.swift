@@ -6,6 +6,7 @@ internal import Diagnostics
 internal import InternalRecords
 internal import LogStorage
 internal import Model
+internal import Ports
 internal import RemoteLogMetadata
 internal import RemoteStorage
 internal import TextFormats
