@@ -36,7 +36,7 @@ DOWNLOAD_CONNECTIONS, DOWNLOAD_RANGE = 10, 8 << 20
 ARCHIVE = Load(client="librdkafka", records=1_000_000, partitions=1)
 STEADY = Load(client="librdkafka", records=200_000, partitions=1, rate=10_000, linger=0)
 # The rate of the paced remote reads in bytes per second, which leaves about half of two cores idle.
-PACED_RATE = 100_000_000
+PACED_RATE = 50_000_000
 CONSUMERS, REMOTE_SEGMENTS = 200, 1_000_000
 SEGMENT_BYTES, CACHE_BYTES = 64 << 20, 256 << 20
 METADATA_COUNT = "kafka_server_brokertopicmetrics_remotelogmetadatacount"
@@ -155,19 +155,9 @@ def for_each_thread(pid, change):
             change(int(thread))
 
 
-@contextlib.contextmanager
-def separate_cores(broker, store):
-    """Gives the broker half of the cores, and runs the clients, the relay and the store on the other half.
-
-    This models a broker that has its own machine. The relay and the store also get the lowest priority, so that they do
-    not delay the producer. They keep that priority, because raising it needs privileges.
-    """
-    cores = sorted(os.sched_getaffinity(0))
-    half, main_thread = len(cores) // 2, threading.get_native_id()
-
-    def assign(broker_cores, other_cores):
-        for pid, allowed in (broker, broker_cores), (store, other_cores), (os.getpid(), other_cores):
-            for_each_thread(pid, lambda thread, allowed=allowed: os.sched_setaffinity(thread, allowed))
+def lower_priority_of_store(store):
+    """Gives the store and the relay the lowest priority. They keep that priority, because raising it needs privileges."""
+    main_thread = threading.get_native_id()
 
     def lower_priority(thread):
         if thread != main_thread:
@@ -175,6 +165,23 @@ def separate_cores(broker, store):
 
     for pid in store, os.getpid():
         for_each_thread(pid, lower_priority)
+
+
+@contextlib.contextmanager
+def separate_cores(broker, store):
+    """Gives the broker half of the cores, and runs the clients, the relay and the store on the other half.
+
+    This models a broker that has its own machine. The relay and the store also get the lowest priority, so that they do
+    not delay the producer.
+    """
+    cores = sorted(os.sched_getaffinity(0))
+    half = len(cores) // 2
+
+    def assign(broker_cores, other_cores):
+        for pid, allowed in (broker, broker_cores), (store, other_cores), (os.getpid(), other_cores):
+            for_each_thread(pid, lambda thread, allowed=allowed: os.sched_setaffinity(thread, allowed))
+
+    lower_priority_of_store(store)
     assign(cores[:half] or cores, cores[half:])
     try:
         yield
@@ -239,7 +246,7 @@ def measure_paced_latency(table, runs, programs):
         print("Tiered storage was not measured on S3, because SeaweedFS is not installed.", flush=True)
         return
     # The archive is larger than the cache, so each pass downloads the archive again.
-    archive, steady = replace(ARCHIVE, records=400_000), replace(STEADY, records=80_000)
+    archive, steady = replace(ARCHIVE, records=320_000), replace(STEADY, records=24_000, rate=3_000, size=4_096)
     phases = ("alone", "while uploading", f"during remote reads at {PACED_RATE // 10**6} MB/s")
     p99, idle = ({phase: [] for phase in phases} for _ in range(2))
 
@@ -249,14 +256,16 @@ def measure_paced_latency(table, runs, programs):
         idle[phase].append(100 * (idle_seconds() - idle_before) / (time.monotonic() - began) / os.cpu_count())
 
     with (
-        cluster_on_s3(archive, programs) as (cluster, _, _),
+        cluster_on_s3(archive, programs) as (cluster, store, _),
         cluster.broker_config("remote.log.manager.fetch.max.bytes.per.second", PACED_RATE),
     ):
+        # In production, the store and the consumer have their own machines, and do not compete with the producer.
+        lower_priority_of_store(store.process.pid)
         for _ in range(runs):
             # The writeback of the previous phase must not delay the producer.
             os.sync()
             measure_phase(phases[0])
-            with reading_repeatedly(partial(read_archive, cluster, archive, programs), os.SCHED_OTHER):
+            with reading_repeatedly(partial(read_archive, cluster, archive, programs), os.SCHED_IDLE):
                 measure_phase(phases[2])
             measure_phase(phases[1], is_tiered=True)
     for phase in phases:
