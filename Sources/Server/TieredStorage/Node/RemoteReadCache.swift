@@ -192,8 +192,8 @@ final class RemoteReadCache: Sendable {
     /// use more memory and finally evict the unread records of other readers.
     func admitsChunks(size: Int, hasWaited: Bool, now: Instant) -> Bool {
         let unread = unreadBytes(now: now)
-        if unread == 0 || unread + size <= bytesMax / 8 * (hasWaited ? 7 : 6) { return true }
-        return hasWaited && state.withLock { $0.loadCount == 0 }
+        if unread == 0 || unread + size <= bytesMax / 4 * 3 { return true }
+        return hasWaited && state.withLock { $0.loadCount < max(bytesMax / 8 / size, 1) }
     }
 
     /// Replaces downloaded records with their end from `position` on, which is all that their reader still needs.

@@ -193,7 +193,8 @@ struct CachedSegment {
         if let records = source(at: start)?.records, records.positions.lowerBound < start {
             cache.keepEnd(of: records, in: metadata.id, from: start, now: loop.now)
         }
-        throw .throttled(until: loop.now + Self.fullCacheBackoff)
+        // A fetch that has found no records repeats its read at once, because its maximum wait may be very short.
+        throw .throttled(until: hasWaited ? loop.now + Self.fullCacheBackoff : loop.now)
     }
 
     /// Returns the ranges that `sources` lacks to cover `positions`, each with the range of its cache entry.
