@@ -61,7 +61,7 @@ final class BucketOwnership: Sendable {
             .foreignBucket,
             "Two clusters with the same ID and the same addresses use \(store.url), and either may be a copy of "
                 + "the other, so no segment is deleted. Stop the copy, or set \(BucketOwner.readOnlyConfigName)=true "
-                + "on the copy. Then run martlet tiered-storage take-over for the original cluster."
+                + "on the copy. The original cluster must then take the prefix over."
         )
     }
 
