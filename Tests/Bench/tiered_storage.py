@@ -156,7 +156,7 @@ def for_each_thread(pid, change):
 
 
 def lower_priority_of_store(store):
-    """Gives the store and the relay the lowest priority. They keep that priority, because raising it needs privileges."""
+    """Gives the store and the relay the lowest priority for good, because raising a priority needs privileges."""
     main_thread = threading.get_native_id()
 
     def lower_priority(thread):
@@ -241,7 +241,7 @@ def idle_seconds():
 
 
 def measure_paced_latency(table, runs, programs):
-    """Measures the produce latency during uploads, and during remote reads at a rate that leaves the cores half idle."""
+    """Measures the produce latency during uploads and remote reads, at rates that leave the cores half idle."""
     if not WEED:
         print("Tiered storage was not measured on S3, because SeaweedFS is not installed.", flush=True)
         return

@@ -84,7 +84,7 @@ package struct RestorePlan: Sendable {
 
     /// Returns the first leader epoch that the restored cluster uses for an attached topic, or nil if too few epochs
     /// remain. The result exceeds the epochs of all segments in the bucket, including the segments of a cluster that
-    /// was restored earlier. Further elections in the source cluster do not change the result, so all nodes agree on it.
+    /// was restored earlier. Further elections in the source cluster do not change the result, so all nodes agree.
     package static func firstEpoch(
         ofAttached partitions: [RestorePoint.Partition], lastStoredEpoch: LeaderEpoch
     ) -> LeaderEpoch? {

@@ -180,8 +180,8 @@ struct CachedSegment {
         if let interruption { throw interruption }
     }
 
-    /// Throws if the cache does not admit the missing chunks among `needed`. The reader then keeps only the start of its
-    /// next batch in the cache, so that the other partitions get their turn.
+    /// Throws if the cache does not admit the missing chunks among `needed`. The reader then keeps only the start of
+    /// its next batch in the cache, so that the other partitions get their turn.
     private func requireAdmission(
         of needed: [(key: RemoteReadCache.Key, size: Int)], toRead positions: Range<Int>
     ) throws(ReadInterruption) {
