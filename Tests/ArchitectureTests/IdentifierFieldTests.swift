@@ -15,6 +15,12 @@ struct IdentifierFieldTests {
         "UnknownStateFilters", "Value",
     ]
 
+    /// The further text fields of the messages about cluster mirrors: cluster IDs, addresses, patterns and sentences.
+    private static let mirrorTextFields: Set<Substring> = [
+        "BootstrapServers", "ExcludedTopics", "IncludedTopics", "Problem", "Problems",
+        "SourceClusterId", "Topics", "UpstreamClusterIds", "Warnings",
+    ]
+
     @Test func `every protocol schema field that contains a name or an ID is typed as identifier`()
     {
         let schemas = SourceTree.shared.files.filter { $0.path.hasSuffix(".schema") }
@@ -30,8 +36,10 @@ struct IdentifierFieldTests {
                     continue
                 }
                 let isTopicName = name == "Name" && parents[depth - 4]?.hasSuffix("Topics") == true
+                let isMirrorText =
+                    schema.path.contains("/ClusterMirrors/") && Self.mirrorTextFields.contains(name)
                 #expect(
-                    Self.textFields.contains(name) && !isTopicName,
+                    Self.textFields.contains(name) && !isTopicName || isMirrorText,
                     "\(schema.path):\(index + 1): \(name) must have the type identifier")
             }
         }

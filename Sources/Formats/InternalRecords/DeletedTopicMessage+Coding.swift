@@ -1,5 +1,5 @@
-public import Bytes
-public import Wire
+internal import Bytes
+internal import Wire
 
 /// The phase of an attempt to undelete a topic. An attempt moves from `restoring` to `restored` or to `failed`.
 public enum RestorePhase: Int8, Sendable {
@@ -63,7 +63,7 @@ extension DeletedTopicReport.TopicCopies {
 
 /// A message about deleted topics that travels in a tagged field, or is stored in the values of config records
 /// (decision 0154). Apache Kafka ignores it in both places.
-public protocol DeletedTopicMessage: WireMessage {}
+public protocol DeletedTopicMessage: ExtensionMessage {}
 
 extension DeletedTopicLayout: DeletedTopicMessage {}
 extension DeletedTopicRestore: DeletedTopicMessage {}
@@ -72,54 +72,7 @@ extension DeletedTopicsCommand: DeletedTopicMessage {}
 extension DeletedTopicsResult: DeletedTopicMessage {}
 
 extension DeletedTopicMessage {
-    /// The tag number of the field, chosen far above the tags that Kafka assigns.
     public static var tag: UInt32 { 0x4d32 }
-
-    /// The number of bytes in one config value. Their base64 encoding stays below the limit of 32,767 bytes per string.
-    private static var bytesPerConfigValue: Int { 24_000 }
-
-    /// Decodes the message from the tagged fields of a request or response. Returns nil if the field is absent.
-    public init?(in fields: [RawTaggedField]) throws(DecodeError) {
-        guard let field = fields.first(where: { $0.tag == Self.tag }) else { return nil }
-        var reader = ByteReader(field.data)
-        try self.init(from: &reader, version: 0)
-    }
-
-    /// Decodes the message from the result of `configValues()`. Returns nil if the values are missing or malformed.
-    public init?(configValues: [String]) {
-        guard !configValues.isEmpty, let bytes = SharedBytes(base64: configValues.joined()) else {
-            return nil
-        }
-        var reader = ByteReader(bytes)
-        do throws(DecodeError) {
-            try self.init(from: &reader, version: 0)
-        } catch {
-            return nil
-        }
-    }
-
-    /// Encodes the message as a tagged field. No string in the message may be longer than 32,767 bytes.
-    public func field() -> RawTaggedField { RawTaggedField(tag: Self.tag, data: encoded()) }
-
-    /// Encodes the message as base64, split into strings that each fit in a config record. No string in the message may
-    /// be longer than 32,767 bytes.
-    public func configValues() -> [String] {
-        let digits = Array(encoded().base64.utf8)
-        let length = Self.bytesPerConfigValue / 3 * 4
-        return stride(from: 0, to: digits.count, by: length).map {
-            String(decoding: digits[$0..<min($0 + length, digits.count)], as: UTF8.self)
-        }
-    }
-
-    private func encoded() -> SharedBytes {
-        var writer = ByteWriter(capacity: 256)
-        do throws(EncodeError) {
-            try encode(to: &writer, version: 0)
-        } catch {
-            preconditionFailure("the strings of a \(Self.schemaName) must be bounded: \(error)")
-        }
-        return writer.finish()
-    }
 }
 
 extension RetainedOffsetKey {

@@ -1,0 +1,128 @@
+public import Model
+
+/// The phase of a mirrored topic, which the tool calls its state. The names follow KIP-1279.
+///
+///     logAlignment ─► logTruncation ─► mirroring ◄─► paused
+///                                          │  ▲
+///                                          ▼  │
+///                                       switching ─► stopping ─► stopped
+///
+/// A new topic starts in `mirroring`, an existing empty topic in `logTruncation`, and a failback in `logAlignment`. A
+/// topic that is being aligned or copied can enter `failed`, and returns when it is resumed. Every phase before
+/// `stopping` can change to `stopping`.
+public enum MirrorPhase: Int8, CaseIterable, Sendable {
+    /// The leaders search for the end of the records that they share with the source. No record is removed yet.
+    case logAlignment = 1
+    /// The replicas set aside the records after the shared records.
+    case logTruncation = 2
+    case mirroring = 3
+    case paused = 4
+    /// The source topic is made read-only, and its last records are copied.
+    case switching = 5
+    /// The replicas end their logs at the cut, and the group coordinators write the cut's group offsets.
+    case stopping = 6
+    /// The topic is an ordinary, writable topic.
+    case stopped = 7
+    /// The copy cannot continue without the operator's decision.
+    case failed = 8
+
+    public var name: String {
+        switch self {
+        case .logAlignment: "LOG_ALIGNMENT"
+        case .logTruncation: "LOG_TRUNCATION"
+        case .mirroring: "MIRRORING"
+        case .paused: "PAUSED"
+        case .switching: "SWITCHING"
+        case .stopping: "STOPPING"
+        case .stopped: "STOPPED"
+        case .failed: "FAILED"
+        }
+    }
+
+    /// True if the leaders copy records from the source.
+    public var isCopying: Bool { self == .mirroring || self == .switching }
+
+    /// True if the failover has begun or is complete. The topic then no longer depends on the source.
+    public var isDetached: Bool { self == .stopping || self == .stopped }
+}
+
+/// The operation that a `ClusterMirrorCommand` requests.
+public enum ClusterMirrorAction: Int8, Sendable {
+    case describe = 0
+    case create = 1
+    case alter = 2
+    case delete = 3
+    case start = 4
+    case pause = 5
+    case resume = 6
+    case stop = 7
+    case switchOver = 8
+    /// Checks after a switch that the source's logs still end where the destination's logs have failed over.
+    case verifySwitch = 9
+}
+
+/// A message about cluster mirrors (decision 0380).
+public protocol ClusterMirrorMessage: ExtensionMessage {}
+
+extension ClusterMirrorMessage {
+    public static var tag: UInt32 { 0x4da0 }
+}
+
+extension ClusterMirrorDefinition: ClusterMirrorMessage {}
+extension MirroredGroupOffsets: ClusterMirrorMessage {}
+extension MirroredAcls: ClusterMirrorMessage {}
+extension ClusterMirrorChange: ClusterMirrorMessage {}
+extension ClusterMirrorChangeResult: ClusterMirrorMessage {}
+extension ClusterMirrorCommand: ClusterMirrorMessage {}
+extension ClusterMirrorResult: ClusterMirrorMessage {}
+
+/// A query travels in the same request type as a command, so the query and its response need another tag.
+extension ClusterMirrorQuery: ExtensionMessage {
+    public static var tag: UInt32 { 0x4da1 }
+}
+
+extension ClusterMirrorReport: ExtensionMessage {
+    public static var tag: UInt32 { ClusterMirrorQuery.tag }
+}
+
+extension MirroredTopicState: ClusterMirrorMessage {
+    /// The phase of the topic. An unknown code counts as `failed`, which keeps the topic read-only.
+    public var phase: MirrorPhase {
+        get { MirrorPhase(rawValue: phaseCode) ?? .failed }
+        set { phaseCode = newValue.rawValue }
+    }
+
+    /// True if all offsets are in the range that a log can have.
+    public var isWellFormed: Bool {
+        let offsets = 0...PartitionCut.unlimited
+        return MirrorPhase(rawValue: phaseCode) != nil && !partitions.isEmpty
+            && partitions.allSatisfy { cut in
+                [cut.logStartOffset, cut.endOffset, cut.stableOffset, cut.sharedEndOffset]
+                    .allSatisfy(offsets.contains)
+                    && max(cut.logStartOffset, cut.stableOffset) <= cut.endOffset
+            }
+    }
+}
+
+extension MirroredTopicState.PartitionCut {
+    /// The end offset and the stable offset of a log whose records all stay in a failover.
+    public static let unlimited: Int64 = 1 << 62
+}
+
+extension ClusterMirrorResult {
+    /// Creates the result of a command that was refused.
+    public init(_ error: ErrorCode, _ message: String) {
+        self.init(code: error.rawValue, message: message)
+    }
+}
+
+extension ClusterMirrorResult.Topic {
+    public var phase: MirrorPhase { MirrorPhase(rawValue: phaseCode) ?? .failed }
+}
+
+extension ClusterMirrorResult.Partition {
+    /// The number of offsets that the destination lacks, or nil if the end of one of the logs is unknown.
+    public var lag: Int64? {
+        sourceOffset < 0 || destinationOffset < 0 ? nil : max(0, sourceOffset - destinationOffset)
+    }
+}

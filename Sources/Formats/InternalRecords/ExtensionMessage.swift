@@ -1,0 +1,62 @@
+public import Bytes
+public import Wire
+
+/// A message of a Martlet extension that travels in a tagged field, or is stored in the values of config records.
+/// Apache Kafka ignores the message in both places.
+public protocol ExtensionMessage: WireMessage {
+    /// The tag number of the field, chosen far above the tags that Kafka assigns.
+    static var tag: UInt32 { get }
+}
+
+extension ExtensionMessage {
+    /// The number of bytes in one config value. Their base64 encoding stays below the limit of 32,767 bytes per string.
+    private static var bytesPerConfigValue: Int { 24_000 }
+
+    /// Decodes the message from the tagged fields of a request or response. Returns nil if the field is absent.
+    public init?(in fields: [RawTaggedField]) throws(DecodeError) {
+        guard let field = fields.first(where: { $0.tag == Self.tag }) else { return nil }
+        try self.init(encoded: field.data)
+    }
+
+    /// Decodes the result of `encoded()`.
+    public init(encoded bytes: SharedBytes) throws(DecodeError) {
+        var reader = ByteReader(bytes)
+        try self.init(from: &reader, version: 0)
+    }
+
+    /// Decodes the message from the result of `configValues()`. Returns nil if the values are missing or malformed.
+    public init?(configValues: [String]) {
+        guard !configValues.isEmpty, let bytes = SharedBytes(base64: configValues.joined()) else {
+            return nil
+        }
+        do throws(DecodeError) {
+            try self.init(encoded: bytes)
+        } catch {
+            return nil
+        }
+    }
+
+    /// Encodes the message as a tagged field. No string in the message may be longer than 32,767 bytes.
+    public func field() -> RawTaggedField { RawTaggedField(tag: Self.tag, data: encoded()) }
+
+    /// Encodes the message as base64, split into strings that each fit in a config record. No string in the message may
+    /// be longer than 32,767 bytes.
+    public func configValues() -> [String] {
+        let digits = Array(encoded().base64.utf8)
+        let length = Self.bytesPerConfigValue / 3 * 4
+        return stride(from: 0, to: digits.count, by: length).map {
+            String(decoding: digits[$0..<min($0 + length, digits.count)], as: UTF8.self)
+        }
+    }
+
+    /// Encodes the message. No string in the message may be longer than 32,767 bytes.
+    public func encoded() -> SharedBytes {
+        var writer = ByteWriter(capacity: 256)
+        do throws(EncodeError) {
+            try encode(to: &writer, version: 0)
+        } catch {
+            preconditionFailure("the strings of a \(Self.schemaName) must be bounded: \(error)")
+        }
+        return writer.finish()
+    }
+}

@@ -1,0 +1,29 @@
+public import Bytes
+public import Model
+
+/// Batches that are built with their final offset and leader epoch, for a log that does not assign these fields.
+extension RecordBatchBuilder {
+    /// Builds the marker that ends a producer's transaction at `offset`.
+    public static func endTransaction(
+        _ marker: EndTransactionMarker, producerID: ProducerID, producerEpoch: Int16,
+        timestamp: Timestamp, offset: Offset, leaderEpoch: LeaderEpoch
+    ) -> SharedBytes {
+        var options = Options()
+        (options.baseOffset, options.partitionLeaderEpoch) = (offset, leaderEpoch)
+        (options.isTransactional, options.producerID) = (true, producerID)
+        options.producerEpoch = producerEpoch
+        return control(marker.type, value: marker.value, timestamp: timestamp, options: options)
+    }
+
+    /// Builds a batch without records and without a producer that occupies `offset`.
+    public static func emptyBatch(at offset: Offset, leaderEpoch: LeaderEpoch, timestamp: Timestamp)
+        -> SharedBytes
+    {
+        var options = Options()
+        (options.baseOffset, options.partitionLeaderEpoch) = (offset, leaderEpoch)
+        options.maxTimestamp = timestamp
+        do { return try RecordBatchBuilder(options).finish(lastOffset: offset) } catch {
+            preconditionFailure("an uncompressed batch cannot fail")
+        }
+    }
+}
