@@ -80,7 +80,7 @@ extension Controller {
 // MARK: - One resource
 
 extension Controller {
-    private func apply(
+    func apply(
         _ alteration: ConfigAlteration, in draft: inout MetadataDraft
     ) throws(ControllerError) {
         try checkResource(alteration.resource, draft)

@@ -36,6 +36,7 @@ extension Controller {
                 guard !named.isRepeated(topic.topic) else {
                     throw ControllerError(.invalidRequest, "Duplicate topic name.")
                 }
+                try checkIsNotMirrored(topic.topic)
                 try addPartitions(topic, &placer, isWithinQuota, in: &draft)
                 results.append(TopicResult(name: topic.topic, outcome: .success(())))
             } catch {
@@ -46,7 +47,17 @@ extension Controller {
         return ControllerResult(validateOnly ? [] : draft.records, results)
     }
 
-    private func addPartitions(
+    private func checkIsNotMirrored(_ name: Identifier) throws(ControllerError) {
+        guard let state = image.topicID(named: name).flatMap(image.mirroredTopic)?.state,
+            state.phase != .stopped
+        else { return }
+        throw ControllerError(
+            .policyViolation,
+            "Topic \(name) is a read-only copy in mirror \(state.mirrorName). Add the partitions "
+                + "in the source cluster.")
+    }
+
+    func addPartitions(
         _ growth: PartitionIncrease, _ placer: inout ReplicaPlacer,
         _ isWithinQuota: (Int) -> Bool, in draft: inout MetadataDraft
     ) throws(ControllerError) {

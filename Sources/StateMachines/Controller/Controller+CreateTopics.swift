@@ -50,6 +50,16 @@ extension Controller {
         return ControllerResult(validateOnly ? [] : draft.records, results)
     }
 
+    /// Creates a topic within a change of a cluster mirror, and returns the topic's ID.
+    mutating func createMirroredTopic(_ topic: NewTopic, in draft: inout MetadataDraft)
+        throws(ControllerError) -> TopicID
+    {
+        var names = TopicNameCollisionIndex()
+        try checkName(topic.name, &names, draft) { _ in true }
+        var placer = ReplicaPlacer(image.undrainedBrokers, random: &random)
+        return try create(topic, &placer, { _ in true }, in: &draft).id
+    }
+
     private mutating func create(
         _ topic: NewTopic, _ placer: inout ReplicaPlacer,
         _ isWithinQuota: (Int) -> Bool, in draft: inout MetadataDraft

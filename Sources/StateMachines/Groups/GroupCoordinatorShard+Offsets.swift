@@ -22,6 +22,30 @@ extension GroupCoordinatorShard {
         }
     }
 
+    /// Returns the groups that have a committed offset in a topic, in ascending order.
+    public func groups(withOffsetsIn topic: Identifier) -> [Identifier] {
+        offsets.groups.filter { $0.value[topic] != nil }.keys.sorted()
+    }
+
+    /// Returns true if only the group's members may commit its offsets at present.
+    public func rejectsOffsetsOfNonMembers(_ group: Identifier) -> Bool {
+        validationError(of: OffsetCommit(group, MemberIdentity(""))) != nil
+    }
+
+    /// Stores the offsets that a cluster mirror has copied from its source, even if the group has members. The source
+    /// has already accepted these offsets, so the limit of the metadata size does not apply.
+    public mutating func commitMirroredOffsets(
+        _ request: OffsetCommit, _ ticket: RequestTicket, now: Instant, time: Timestamp
+    ) -> [GroupEffect] {
+        handle(now, time) { shard, context in
+            guard !request.entries.isEmpty, !shard.shares.has(request.groupID) else {
+                return context.reply(ticket, .offsets([]))
+            }
+            let records = request.entries.map { Self.record($0, request, context) }
+            context.write(records, then: .reply(ticket, .offsets([])))
+        }
+    }
+
     /// Validates each offset of an offset commit request. Returns an error code for each, and the records for the
     /// accepted ones.
     static func validateOffsets(

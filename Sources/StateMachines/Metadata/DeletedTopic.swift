@@ -43,7 +43,7 @@ public struct DeletedTopic: Sendable {
         self.name = Identifier(name)
         self.values = values
         retainedSince = Timestamp(since)
-        restore = DeletedTopicRestore(configValues: Self.parts(of: Key.restore, in: values))
+        restore = DeletedTopicRestore(configValues: values.parts(of: Key.restore))
     }
 
     /// The ID of the restored topic. A topic that gets another name also gets another ID, because a client with stale
@@ -68,12 +68,12 @@ public struct DeletedTopic: Sendable {
 
     /// Decodes the topic's configs and replica assignment. Returns nil if they are malformed.
     public func layout() -> DeletedTopicLayout? {
-        DeletedTopicLayout(configValues: Self.parts(of: Key.layout, in: values))
+        DeletedTopicLayout(configValues: values.parts(of: Key.layout))
     }
 
     /// Decodes the latest report of `broker` about its copies. Returns nil if the broker has not sent a report.
     public func copies(of broker: BrokerID) -> DeletedTopicReport.TopicCopies? {
-        DeletedTopicReport(configValues: Self.parts(of: Key.copies(of: broker), in: values))?
+        DeletedTopicReport(configValues: values.parts(of: Key.copies(of: broker)))?
             .topics.first
     }
 
@@ -86,11 +86,13 @@ public struct DeletedTopic: Sendable {
     public func restoredEnd(of partition: Int32) -> Offset? {
         values[Key.restoredEnd(of: partition)].flatMap { Int64($0) }.map { Offset($0) }
     }
+}
 
-    private static func parts(of key: String, in values: PersistentMap<String, String>) -> [String]
-    {
+extension PersistentMap<String, String> {
+    /// Returns the values of the keys `<key>.0`, `<key>.1` and so on, which together store one message.
+    func parts(of key: String) -> [String] {
         var parts: [String] = []
-        while let part = values["\(key).\(parts.count)"] { parts.append(part) }
+        while let part = self["\(key).\(parts.count)"] { parts.append(part) }
         return parts
     }
 }

@@ -42,10 +42,19 @@ extension ProducerStateTable {
         mapEndOffset = offset
     }
 
+    /// The producer ID of the marker at which the table forgets every producer without an open transaction. The
+    /// failover of a mirrored topic appends that marker if the source's producer IDs may also be in use in this cluster
+    /// (decision 0380). No coordinator assigns this ID.
+    public static let resetProducerID = ProducerID(.max)
+
     /// Completes the producer's open transaction on this partition, if it has one.
     mutating func applyMarker(
         _ marker: EndTransactionMarker, of batch: RecordBatchHeader
     ) -> CompletedTransaction? {
+        if batch.producerID == Self.resetProducerID, !hasOpenTransaction(batch.producerID) {
+            entries = entries.filter { $0.value.transactionFirstOffset != nil }
+            return nil
+        }
         var entry =
             entries.removeValue(forKey: batch.producerID)
             ?? ProducerStateEntry(

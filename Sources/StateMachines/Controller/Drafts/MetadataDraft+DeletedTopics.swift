@@ -2,7 +2,7 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The records that store the state of deleted topics (`DeletedTopic`).
+/// The records that store the state of deleted topics (`DeletedTopic`) and of cluster mirrors (`ClusterMirror`).
 extension MetadataDraft {
     /// Sets one config of a resource that stores such state, or removes it if `value` is nil. Appends no record if the
     /// config already has that value.
@@ -13,7 +13,11 @@ extension MetadataDraft {
 
     /// Stores the `configValues()` of a message in the state of a deleted topic.
     mutating func setState(_ key: String, toParts parts: [String], of topic: TopicID) {
-        let resource = ConfigResource(deletedTopic: topic)
+        setState(key, toParts: parts, in: ConfigResource(deletedTopic: topic))
+    }
+
+    /// Stores the `configValues()` of a message in a resource that stores such state.
+    mutating func setState(_ key: String, toParts parts: [String], in resource: ConfigResource) {
         var index = 0
         while index < parts.count || image.config("\(key).\(index)", of: resource) != nil {
             setState("\(key).\(index)", to: index < parts.count ? parts[index] : nil, in: resource)
@@ -34,7 +38,11 @@ extension MetadataDraft {
         if let restore = image.deletedTopic(id)?.restore, restore.phase == .restoring {
             setState(restore.name.text, to: nil, in: .restoringTopics)
         }
-        let resource = ConfigResource(deletedTopic: id)
+        removeState(ConfigResource(deletedTopic: id))
+    }
+
+    /// Removes all configs of a resource that stores such state.
+    mutating func removeState(_ resource: ConfigResource) {
         for key in image.config(of: resource).keys { setState(key, to: nil, in: resource) }
     }
 

@@ -1,6 +1,7 @@
 internal import Bytes
 internal import Compression
 internal import InternalRecords
+internal import Metadata
 internal import Model
 internal import Ports
 internal import Records
@@ -226,7 +227,7 @@ struct LogDump {
 
     private static func metadata(_ value: SharedBytes) -> String {
         do {
-            let record = try MetadataRecord(framed: value)
+            let record = try MetadataRecord(framed: value).hidingMirrorCredentials
             // The frame header holds the frame version, the record type and the record version.
             var frame = ByteReader(value)
             _ = try frame.unsignedVarint()

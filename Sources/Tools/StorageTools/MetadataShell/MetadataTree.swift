@@ -74,7 +74,7 @@ struct MetadataTree: Sendable {
     }
 
     private mutating func add(_ record: MetadataRecord, _ names: [UUID: String]) {
-        switch record {
+        switch record.hidingMirrorCredentials {
         case .featureLevel(let level):
             let isVersion = level.name == FeatureName.metadataVersion
             let name = isVersion ? " (\(MetadataVersionName.text(level.featureLevel)))" : ""

@@ -1,0 +1,242 @@
+internal import Bytes
+internal import Configuration
+public import InternalRecords
+internal import Metadata
+internal import Model
+
+/// The changes of cluster mirrors (decision 0380). The brokers decide what changes. The controller applies each change
+/// atomically, and only to the revision of the mirror from which the broker has derived that change.
+extension Controller {
+    /// The amount by which a failover raises the leader epochs. A client that moves from the source may have seen
+    /// later epochs of the source, and ignores metadata with a lower epoch.
+    static let failoverEpochMargin: Int32 = 1_000
+    /// The distance between the highest mirrored producer ID and the next ID that a failover assigns. The distance
+    /// covers the IDs that the source has assigned to producers without copied records.
+    static let failoverProducerIDMargin: Int64 = 1_000_000_000
+    /// The highest leader epoch that a change may request, which leaves room for later elections.
+    private static let mirroredEpochMax = Int32.max - 1_000_000
+
+    /// Applies a change of a cluster mirror, and returns the mirror's new revision.
+    public mutating func changeClusterMirror(_ change: ClusterMirrorChange)
+        throws(ControllerError) -> ControllerResult<Int64>
+    {
+        let name = change.mirrorName
+        if let problem = TopicNameValidator.validationError(in: name) {
+            throw ControllerError(
+                .invalidRequest, "A mirror's name must also be a valid topic name. \(problem)")
+        }
+        let revision = image.revision(ofMirror: name)
+        guard revision ?? -1 == change.expectedRevision else {
+            throw ControllerError(.invalidUpdateVersion, "Another change of the mirror came first.")
+        }
+        var draft = draft
+        let resource = ConfigResource(clusterMirror: name)
+        guard !change.isDeletion else {
+            try checkDeletion(ofMirror: name)
+            draft.removeState(resource)
+            return ControllerResult(change.validateOnly ? [] : draft.records, -1)
+        }
+        if let bytes = change.definition {
+            let definition: ClusterMirrorDefinition = try Self.decode(bytes)
+            draft.setState(
+                ClusterMirror.Key.definition, toParts: definition.configValues(), in: resource)
+        } else if revision == nil {
+            throw ControllerError(.invalidRequest, "A new mirror needs a definition.")
+        }
+        if change.cutTimeMs >= 0 {
+            draft.setState(ClusterMirror.Key.cutTime, to: "\(change.cutTimeMs)", in: resource)
+            draft.setState(
+                ClusterMirror.Key.hasExactOffsets, to: "\(change.hasExactOffsets)", in: resource)
+        }
+        for topic in change.topics { try apply(topic, ofMirror: name, in: &draft) }
+        if let acls = change.acls { try replaceAcls(ofMirror: name, with: acls, in: &draft) }
+        // A mirror that is created again must not repeat the revisions of its predecessor. Each revision has taken at
+        // least one offset of the metadata log.
+        let next = revision.map { $0 + 1 } ?? image.position.lastOffset.rawValue + 1
+        draft.setState(ClusterMirror.Key.revision, to: "\(next)", in: resource)
+        guard draft.records.count <= recordsMax else { throw Self.tooManyPartitions }
+        return ControllerResult(change.validateOnly ? [] : draft.records, next)
+    }
+
+    private static func decode<Message: ExtensionMessage>(_ bytes: SharedBytes)
+        throws(ControllerError) -> Message
+    {
+        do { return try Message(encoded: bytes) } catch {
+            throw ControllerError(.invalidRequest, "The change is malformed: \(error).")
+        }
+    }
+
+    private func checkDeletion(ofMirror name: Identifier) throws(ControllerError) {
+        let topics = image.clusterMirror(name)?.topics ?? []
+        guard let topic = topics.first(where: { $0.state.phase != .stopped }) else { return }
+        throw ControllerError(
+            .policyViolation,
+            "Mirror \(name) cannot be deleted, because topic \(topic.name) is in the state "
+                + "\(topic.state.phase.name). Stop or delete the mirror's topics first.")
+    }
+
+    // MARK: Topics
+
+    private mutating func apply(
+        _ change: ClusterMirrorChange.TopicChange, ofMirror mirror: Identifier,
+        in draft: inout MetadataDraft
+    ) throws(ControllerError) {
+        var state: MirroredTopicState = try Self.decode(change.state)
+        guard state.isWellFormed, state.mirrorName == mirror, !change.name.text.hasPrefix("__"),
+            change.minLeaderEpoch <= Self.mirroredEpochMax
+        else {
+            throw ControllerError(.invalidRequest, "The state of topic \(change.name) is invalid.")
+        }
+        let id = try prepareTopic(change, partitionCount: state.partitions.count, in: &draft)
+        let previous = draft.image.mirroredTopic(id)?.state
+        if previous?.phase ?? .stopped == .stopped {
+            try checkBrokersCanMirror()
+        } else if let owner = previous?.mirrorName, owner != mirror {
+            throw ControllerError(
+                .policyViolation, "Topic \(change.name) already belongs to mirror \(owner).")
+        }
+        applyConfigs(of: change, in: &draft)
+        var epoch = change.minLeaderEpoch
+        if state.phase != previous?.phase, [.stopping, .logTruncation].contains(state.phase) {
+            // A replica removes records only when it is elected, so these phases start new epochs in all partitions.
+            let highest = draft.highestLeaderEpoch(of: id).rawValue
+            epoch = max(epoch, highest + min(Self.failoverEpochMargin, Int32.max - highest))
+            if state.phase == .stopping {
+                state.failoverEpoch = epoch
+                state.firstUnassignedProducerID = image.nextProducerID.rawValue
+                draft.reserveProducerIDs(upTo: state.maxProducerID)
+            }
+        }
+        draft.raiseLeaderEpochs(of: id, to: LeaderEpoch(epoch))
+        let resource = ConfigResource(mirroredTopic: id)
+        draft.setState(ClusterMirror.Key.mirrorName, to: mirror.text, in: resource)
+        draft.setState(ClusterMirror.Key.topicState, toParts: state.configValues(), in: resource)
+        if let bytes = change.groupOffsets {
+            let offsets: MirroredGroupOffsets = try Self.decode(bytes)
+            let parts = offsets.groups.isEmpty ? [] : offsets.configValues()
+            draft.setState(ClusterMirror.Key.groupOffsets, toParts: parts, in: resource)
+        }
+    }
+
+    private func checkBrokersCanMirror() throws(ControllerError) {
+        guard let kafka = image.allBrokers.first(where: { !$0.isMartlet }) else { return }
+        throw ControllerError(
+            .policyViolation,
+            "Broker \(kafka.id.rawValue) runs Apache Kafka, which does not keep a mirrored topic "
+                + "read-only. All brokers of a mirror's destination must run Martlet.")
+    }
+
+    /// Creates the topic or adds partitions as necessary, and returns the topic's ID.
+    private mutating func prepareTopic(
+        _ change: ClusterMirrorChange.TopicChange, partitionCount: Int,
+        in draft: inout MetadataDraft
+    ) throws(ControllerError) -> TopicID {
+        guard !change.topicID.isZero else {
+            let topic = NewTopic(
+                name: change.name, partitions: Int32(clamping: partitionCount),
+                replicationFactor: change.replicationFactor)
+            return try createMirroredTopic(topic, in: &draft)
+        }
+        guard let topic = draft.image.topic(TopicID(change.topicID)), topic.name == change.name
+        else {
+            throw ControllerError(.unknownTopicId, "Topic \(change.name) has been deleted.")
+        }
+        if topic.partitionCount != partitionCount {
+            var placer = ReplicaPlacer(image.undrainedBrokers, random: &random)
+            let increase = PartitionIncrease(
+                topic: topic.name, count: Int32(clamping: partitionCount))
+            try addPartitions(increase, &placer, { _ in true }, in: &draft)
+        }
+        return topic.id
+    }
+
+    /// Applies each config that is valid in this cluster. The source may know configs or values that Martlet rejects.
+    private func applyConfigs(
+        of change: ClusterMirrorChange.TopicChange, in draft: inout MetadataDraft
+    ) {
+        let resource = ConfigResource(.topic, change.name)
+        let entries = change.configs.map {
+            ConfigAlteration.Entry($0.name, $0.value == nil ? .delete : .set, $0.value)
+        }
+        func attempt(_ entries: [ConfigAlteration.Entry]) -> Bool {
+            let (before, count) = (draft.image, draft.records.count)
+            do throws(ControllerError) {
+                try apply(ConfigAlteration(resource, entries), in: &draft)
+                return true
+            } catch {
+                draft.rollBack(to: before, count)
+                return false
+            }
+        }
+        // The mirror's coordinator reports the configs that still differ afterwards.
+        guard !entries.isEmpty, !attempt(entries) else { return }
+        for entry in entries { _ = attempt([entry]) }
+    }
+
+    // MARK: ACLs
+
+    /// Creates the missing ACLs, and removes the ACLs that this mirror has created and that are no longer wanted.
+    private mutating func replaceAcls(
+        ofMirror name: Identifier, with acls: [ClusterMirrorChange.Acl],
+        in draft: inout MetadataDraft
+    ) throws(ControllerError) {
+        let wanted = acls.compactMap {
+            AclBinding(
+                kind: $0.resourceType, name: $0.resourceName, pattern: $0.patternType,
+                principal: $0.principal, host: $0.host, operation: $0.operation,
+                permission: $0.permissionType)
+        }
+        let (wantedSet, ownIDs) = (Set(wanted), Set(image.mirroredAclIDs(ofMirror: name)))
+        var keptIDs: [UUID] = []
+        image.forEachAcl { id, rule in
+            guard ownIDs.contains(id) else { return }
+            if wantedSet.contains(rule) {
+                keptIDs.append(id)
+            } else {
+                draft.append(.removeAccessControlEntry(RemoveAccessControlEntryRecord(id: id)))
+            }
+        }
+        let creation = try createAcls(wanted)
+        // Without a rejected DENY rule, the other ACLs could grant more than the source grants.
+        if let error = creation.response.compactMap({ $0 }).first { throw error }
+        for case .accessControlEntry(let record) in creation.records {
+            draft.append(.accessControlEntry(record))
+            keptIDs.append(record.id)
+        }
+        draft.setState(
+            ClusterMirror.Key.acls,
+            toParts: keptIDs.isEmpty ? [] : MirroredAcls(aclIDs: keptIDs).configValues(),
+            in: ConfigResource(clusterMirror: name))
+    }
+}
+
+extension MetadataDraft {
+    fileprivate func highestLeaderEpoch(of id: TopicID) -> LeaderEpoch {
+        var highest = LeaderEpoch.zero
+        image.topic(id)?.forEachPartition { highest = max(highest, $1.leaderEpoch) }
+        return highest
+    }
+
+    /// Raises each lower leader epoch of a topic to `epoch`. A partition record replaces the whole partition, whereas a
+    /// change record can only increment the epoch.
+    fileprivate mutating func raiseLeaderEpochs(of id: TopicID, to epoch: LeaderEpoch) {
+        guard let topic = image.topic(id) else { return }
+        topic.forEachPartition { number, partition in
+            guard partition.leaderEpoch < epoch else { return }
+            var raised = partition
+            (raised.leaderEpoch, raised.partitionEpoch) = (epoch, partition.partitionEpoch.next)
+            append(.partition(raised.record(for: PartitionKey(id, number))))
+        }
+    }
+
+    /// Makes the cluster assign only producer IDs that are far above `highest`.
+    fileprivate mutating func reserveProducerIDs(upTo highest: Int64) {
+        guard highest >= image.nextProducerID.rawValue, highest < .max / 2,
+            let broker = image.allBrokers.first
+        else { return }
+        let record = ProducerIdsRecord(
+            brokerID: broker.id.rawValue, brokerEpoch: broker.epoch.rawValue,
+            nextProducerID: highest + Controller.failoverProducerIDMargin)
+        append(.producerIds(record))
+    }
+}
