@@ -16,7 +16,15 @@ package struct BackupSession {
         package let offset: Offset
         package let lastFetchedEpoch: LeaderEpoch
         /// The epoch of the leader to which the fetch is sent.
-        let leaderEpoch: LeaderEpoch
+        package let leaderEpoch: LeaderEpoch
+
+        package init(
+            partition: TopicPartition, offset: Offset, lastFetchedEpoch: LeaderEpoch,
+            leaderEpoch: LeaderEpoch
+        ) {
+            (self.partition, self.offset) = (partition, offset)
+            (self.lastFetchedEpoch, self.leaderEpoch) = (lastFetchedEpoch, leaderEpoch)
+        }
     }
 
     /// The response of a leader to a `Fetch`.

@@ -1,24 +1,25 @@
-internal import Bytes
+package import Bytes
 internal import InternalRecords
-internal import Model
-internal import Records
+package import Model
+package import Records
 
 /// The state of the copy of one log. The tracker follows transactions by reading the batch headers, and decompresses
 /// only the records of `__consumer_offsets`.
-struct LogTracker {
+package struct LogTracker {
     /// The outcome of reading one fetch response.
-    struct Read {
+    package struct Read {
         /// The complete batches that had not been copied before.
-        var batches = SharedBytes.empty
+        package var batches = SharedBytes.empty
         /// True if compaction has removed records from the range that was read.
-        var hasGaps = false
-        var maxProducerID = ProducerID.none
+        package var hasGaps = false
+        package var recordCount = 0
+        package var maxProducerID = ProducerID.none
         /// The highest schema ID of each context, if the log belongs to the topic of the schema registry.
         var highestSchemaIDs: [String: Int64] = [:]
     }
 
     /// The result of comparing the last copied batch with the leader's log.
-    enum Comparison {
+    package enum Comparison {
         case equal
         /// The response has no complete batch, for example because other partitions have filled it.
         case unknown
@@ -28,7 +29,7 @@ struct LogTracker {
     }
 
     var log: ArchivedLog
-    private(set) var progress: LogProgress
+    package private(set) var progress: LogProgress
     /// The batch that ends at `progress.position`, or nil if that batch was not copied.
     private(set) var lastBatch: BatchFingerprint?
     /// The highest log start offset that any leader has reported.
@@ -38,7 +39,7 @@ struct LogTracker {
     private var leaderStartOffset = Offset.zero
     /// The leader epoch in which a fetch has confirmed that the leader's log matches the copy. The value is nil after a
     /// reconnection.
-    var confirmedEpoch: LeaderEpoch?
+    package var confirmedEpoch: LeaderEpoch?
     /// The offset of the last fetch, if that fetch failed with `OFFSET_OUT_OF_RANGE`.
     var outOfRangeOffset: Offset?
     /// True if this copy replaces a copy that may have missed tombstones, and has not caught up yet.
@@ -68,10 +69,20 @@ struct LogTracker {
         self.progress = progress ?? LogProgress(position: .zero, lastEpoch: .none, openRuns: [])
     }
 
-    var isOffsetsLog: Bool { log.partition.topic == TopicSelection.offsetsTopic }
+    /// Creates the tracker of a copy that is not part of a backup.
+    package init(_ partition: TopicPartition, progress: LogProgress, lastBatch: RecordBatchHeader?)
+    {
+        let log = ArchivedLog(
+            partition: partition, topicID: .zero, replicationFactor: 0, startTime: .none)
+        self.init(
+            log, progress: progress,
+            lastBatch: lastBatch.map { BatchFingerprint(lastOffset: $0.lastOffset, crc: $0.crc) })
+    }
+
+    package var isOffsetsLog: Bool { log.partition.topic == TopicSelection.offsetsTopic }
 
     /// The transaction runs that the next cut must either include or exclude.
-    var runs: [TransactionRun] { finishedRuns + progress.openRuns }
+    package var runs: [TransactionRun] { finishedRuns + progress.openRuns }
 
     /// Returns the cut of a log that cannot be read. The cut has all copied batches, and aborts the open transactions.
     func cutOfCopiedBatches(leaderEpoch: LeaderEpoch) -> LogCut {
@@ -85,25 +96,25 @@ struct LogTracker {
 
     /// Starts to keep new offset commits and finished runs apart from the earlier state, because the new changes may
     /// lie beyond the next cut.
-    mutating func holdChanges() { isHolding = true }
+    package mutating func holdChanges() { isHolding = true }
 
     /// Applies the offset commits that were read since `holdChanges()`, and forgets the finished runs. Every later cut
     /// contains these commits and runs.
-    mutating func releaseChanges() {
+    package mutating func releaseChanges() {
         isHolding = false
         Self.merge(heldCommits + finishedRuns.filter(\.isCommitted).flatMap(\.commits), &commits)
         (heldCommits, finishedRuns) = ([], [])
     }
 
     /// Returns the committed offsets of a cut that includes these runs.
-    func groupOffsets(including runs: [TransactionRun]) -> [GroupPartition: GroupOffset] {
+    package func groupOffsets(including runs: [TransactionRun]) -> [GroupPartition: GroupOffset] {
         var commits = commits
         Self.merge(runs.flatMap(\.commits), &commits)
         return commits.compactMapValues(\.value)
     }
 
     /// Records the log start offset. Returns the offsets that were deleted before they were copied.
-    mutating func advanceLogStart(to start: Offset) -> Range<Offset>? {
+    package mutating func advanceLogStart(to start: Offset) -> Range<Offset>? {
         // A lower log start offset does not prove that the log has changed. The tracker therefore only requests a new
         // comparison of the last copied batch.
         if start < leaderStartOffset { confirmedEpoch = nil }
@@ -120,7 +131,7 @@ struct LogTracker {
 
     /// Returns the offset at which the last copied batch must be fetched again before the copy continues. Returns nil
     /// if the copy was already confirmed in this leader epoch, or if retention has deleted that batch.
-    func comparisonOffset(in leaderEpoch: LeaderEpoch) -> Offset? {
+    package func comparisonOffset(in leaderEpoch: LeaderEpoch) -> Offset? {
         guard confirmedEpoch != leaderEpoch, let lastBatch,
             lastBatch.lastOffset >= leaderStartOffset
         else { return nil }
@@ -128,7 +139,7 @@ struct LogTracker {
     }
 
     /// Compares the last copied batch with the first batch of a fetch at `comparisonOffset(in:)`.
-    func compare(with records: SharedBytes) throws(BackupError) -> Comparison {
+    package func compare(with records: SharedBytes) throws(BackupError) -> Comparison {
         var sequence = RecordBatchSequence(records)
         let found: RecordBatchView?
         do { found = try sequence.next() } catch {
@@ -143,7 +154,7 @@ struct LogTracker {
     }
 
     /// Reads the new batches of a fetch response. If this method throws, the tracker is unchanged.
-    mutating func read(_ records: SharedBytes) throws(BackupError) -> Read {
+    package mutating func read(_ records: SharedBytes) throws(BackupError) -> Read {
         var read = Read()
         var (next, last) = (progress, lastBatch)
         var (finished, plainCommits): ([TransactionRun], [OffsetCommit]) = ([], [])
@@ -161,6 +172,7 @@ struct LogTracker {
                 }
                 try batch.checkCRC()
                 let isCompacted = batch.baseOffset > next.position || !batch.header.hasAllRecords
+                read.recordCount += Int(batch.recordCount)
                 read.hasGaps = read.hasGaps || isCompacted
                 if batch.producerID < BackupState.selfAssignedProducerIDs {
                     read.maxProducerID = max(read.maxProducerID, batch.producerID)

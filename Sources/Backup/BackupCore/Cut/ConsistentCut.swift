@@ -1,4 +1,4 @@
-internal import Model
+package import Model
 
 /// The search for a consistent cut through all logs. A cut is an end offset for each log. The cut is consistent if it
 /// contains each transaction either in all partitions or in no partition. Decision 0268 has the proof of the algorithm.
@@ -19,14 +19,18 @@ internal import Model
 /// 4. The cut contains all batches of an included run.
 ///
 /// Transaction markers do not identify their transaction, so rule 2 may include more runs than are necessary.
-struct ConsistentCut {
+package struct ConsistentCut {
     /// The high watermarks and the runs of one log. `runs` contains the runs that are still open at the end of the
     /// copied batches, and the runs that ended after the first sweep began.
-    struct Log {
+    package struct Log {
         let partition: TopicPartition
         /// The high watermark in each sweep, in ascending order. The log has been copied up to the last high watermark.
         let highWatermarks: [Offset]
         let runs: [TransactionRun]
+
+        package init(partition: TopicPartition, highWatermarks: [Offset], runs: [TransactionRun]) {
+            (self.partition, self.highWatermarks, self.runs) = (partition, highWatermarks, runs)
+        }
 
         /// Returns the index of the first sweep whose high watermark is above `offset`. Returns the number of sweeps if
         /// there is no such sweep, or if `offset` is nil.
@@ -37,9 +41,9 @@ struct ConsistentCut {
     }
 
     /// The error that identifies a run that can be neither included nor excluded yet. More sweeps may allow a decision.
-    struct Undecided: Error, Hashable {
-        let partition: TopicPartition
-        let producerID: ProducerID
+    package struct Undecided: Error, Hashable {
+        package let partition: TopicPartition
+        package let producerID: ProducerID
     }
 
     private struct RunIndex: Hashable {
@@ -48,7 +52,7 @@ struct ConsistentCut {
     }
 
     /// The end offset (exclusive) of the cut in each log.
-    private(set) var ends: [Offset]
+    package private(set) var ends: [Offset]
     private let logs: [Log]
     /// The producers that were settled between each sweep and the next sweep.
     private let settled: [Set<ProducerID>]
@@ -62,7 +66,7 @@ struct ConsistentCut {
     ///
     /// - Parameter settled: The settled producers for each interval between two sweeps. There must be at least one
     ///   interval.
-    init(of logs: [Log], settled: [Set<ProducerID>]) throws(Undecided) {
+    package init(of logs: [Log], settled: [Set<ProducerID>]) throws(Undecided) {
         self.logs = logs
         self.settled = settled
         ends = logs.map { _ in .zero }
@@ -84,7 +88,7 @@ struct ConsistentCut {
     }
 
     /// Returns the included runs of a log.
-    func includedRuns(of log: Int) -> [TransactionRun] {
+    package func includedRuns(of log: Int) -> [TransactionRun] {
         logs[log].runs.indices.filter { included.contains(RunIndex(log: log, run: $0)) }
             .map { logs[log].runs[$0] }
     }

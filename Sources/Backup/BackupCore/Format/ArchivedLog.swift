@@ -22,14 +22,18 @@ package struct ArchivedLog: Hashable, Sendable {
 }
 
 /// The position up to which a log has been copied, with the state that is needed to continue from there.
-struct LogProgress: Hashable, Sendable {
+package struct LogProgress: Hashable, Sendable {
     /// The offset of the next fetch.
-    var position: Offset
+    package var position: Offset
     /// The leader epoch of the last copied batch. The next fetch sends this epoch, so that the leader can detect a
     /// truncation (KIP-320).
-    var lastEpoch: LeaderEpoch
+    package var lastEpoch: LeaderEpoch
     /// The transactions that are open at `position`.
-    var openRuns: [TransactionRun]
+    package var openRuns: [TransactionRun]
+
+    package init(position: Offset, lastEpoch: LeaderEpoch, openRuns: [TransactionRun]) {
+        (self.position, self.lastEpoch, self.openRuns) = (position, lastEpoch, openRuns)
+    }
 }
 
 /// The identity of a record batch. An offset and a leader epoch do not identify a batch, because a broker that starts
@@ -58,16 +62,23 @@ package struct LogCut: Hashable, Sendable {
 }
 
 /// The batches that one transaction wrote to one partition.
-struct TransactionRun: Hashable, Sendable {
-    let producerID: ProducerID
-    var producerEpoch: Int16
+package struct TransactionRun: Hashable, Sendable {
+    package let producerID: ProducerID
+    package var producerEpoch: Int16
     /// The range from the first batch to the end of the last batch. Other producers' batches may lie in between.
-    var offsets: Range<Offset>
+    package var offsets: Range<Offset>
     /// The offset of the transaction marker that ended the run, or nil if the run is still open.
-    var markerOffset: Offset?
-    var isCommitted = false
+    package var markerOffset: Offset?
+    package var isCommitted = false
     /// The group offsets that the run commits, if the partition belongs to `__consumer_offsets`.
     var commits: [OffsetCommit] = []
+}
+
+extension TransactionRun {
+    /// Creates an open run that commits no group offsets.
+    package init(of producerID: ProducerID, epoch: Int16, offsets: Range<Offset>) {
+        self.init(producerID: producerID, producerEpoch: epoch, offsets: offsets)
+    }
 }
 
 /// The key of a committed offset.

@@ -8,7 +8,7 @@ package import Model
 package struct BackupState: Equatable, Sendable {
     /// The first producer ID of a range that no controller allocates. The schema registry chooses its own producer IDs
     /// from this range.
-    static let selfAssignedProducerIDs = ProducerID(1 << 62)
+    package static let selfAssignedProducerIDs = ProducerID(1 << 62)
 
     package internal(set) var logs: [LogID: ArchivedLog] = [:]
     package internal(set) var cuts: [LogID: LogCut] = [:]

@@ -1,6 +1,6 @@
-internal import BackupCore
+package import BackupCore
 internal import Bytes
-internal import ClientRuntime
+package import ClientRuntime
 internal import InternalRecords
 internal import Model
 internal import Wire
@@ -8,7 +8,7 @@ internal import WireMessages
 
 extension SourceCluster {
     /// The number of resources in one DescribeConfigs request. A response has about 2 KB for each topic.
-    private static let resourcesPerRequest = 500
+    package static let resourcesPerRequest = 500
     /// A topic name that only a wildcard ACL is expected to match.
     private static let unmentionedTopic: Identifier = "0-martlet-backup-permission-check"
     /// The maximum number of groups whose offsets are fetched concurrently.
@@ -182,7 +182,7 @@ extension SourceCluster {
     }
 
     /// Returns true if a restored topic needs this config as its own config to behave as the source topic did.
-    private static func keepsTopicConfig(_ name: String, from source: ConfigSource?) -> Bool {
+    package static func keepsTopicConfig(_ name: String, from source: ConfigSource?) -> Bool {
         if source == .dynamicTopic || ConfigRecord.retentionNames.contains(name) { return true }
         let isFromBroker = source == .staticBroker || source == .dynamicBroker
         return isFromBroker && inheritedPrefixes.contains(where: name.hasPrefix)
@@ -277,7 +277,7 @@ extension SourceCluster {
     // MARK: Group offsets
 
     /// Fetches the committed offsets of all groups, for a cluster whose `__consumer_offsets` cannot be read.
-    func groupOffsets(
+    package func groupOffsets(
         in topology: ClusterTopology, then: @escaping Completion<[GroupPartition: GroupOffset]>
     ) {
         gather(topology.brokers, { send(ListGroupsRequest(), to: .node($0), then: $1) }) {

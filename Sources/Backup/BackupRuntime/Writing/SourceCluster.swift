@@ -1,20 +1,20 @@
-internal import BackupCore
+package import BackupCore
 internal import Bytes
-internal import ClientRuntime
-internal import Model
+package import ClientRuntime
+package import Model
 internal import Ports
-internal import Wire
-internal import WireMessages
+package import Wire
+package import WireMessages
 
-/// The client through which a backup reads the source cluster. No request of this client changes the cluster. Each
-/// method makes one attempt, and reports a failure as an error whose description can be logged.
-final class SourceCluster {
-    typealias Completion<Value> = BackupLocation.Completion<Value>
+/// The client through which a backup or a mirror reads the source cluster. Each method makes one attempt, and reports a
+/// failure as an error whose description can be logged.
+package final class SourceCluster {
+    package typealias Completion<Value> = (Result<Value, BackupError>) -> Void
 
     /// The results of requests to several leaders, and the first failure if a partition has no result.
-    struct PartitionResults<Value> {
-        var values: [TopicPartition: Value] = [:]
-        var failure: BackupError?
+    package struct PartitionResults<Value> {
+        package var values: [TopicPartition: Value] = [:]
+        package var failure: BackupError?
 
         mutating func fail(_ subject: String, _ cause: some CustomStringConvertible) {
             failure = failure ?? BackupError("\(subject) cannot be read: \(cause)")
@@ -28,7 +28,7 @@ final class SourceCluster {
     private static let responseBytesMax = 3 << 20
     private static let fetchWaitMs: Int32 = 500
 
-    let admin: LoopAdmin
+    package let admin: LoopAdmin
     let requestTimeout: Duration
     let selection: TopicSelection
     private let loop: any EventLoop
@@ -43,7 +43,7 @@ final class SourceCluster {
     private var untriedBrokers: [BrokerID] = []
     private var knownBrokers: [BrokerID] = []
 
-    init(
+    package init(
         _ client: ClientConfiguration, runtime: ClientRuntime, selection: TopicSelection,
         failureTimeout: Duration
     ) {
@@ -54,7 +54,7 @@ final class SourceCluster {
     }
 
     /// Runs `operation` for all elements concurrently, and returns the results in the order of the elements.
-    func gather<Element, Value>(
+    package func gather<Element, Value>(
         _ elements: [Element], _ operation: (Element, @escaping (Value) -> Void) -> Void,
         then: @escaping ([Value]) -> Void
     ) {
@@ -70,7 +70,7 @@ final class SourceCluster {
         }
     }
 
-    func send<Request: RequestMessage>(
+    package func send<Request: RequestMessage>(
         _ request: Request, to destination: RequestDestination = .any,
         versions: ClosedRange<Int16> = Request.validVersions,
         then: @escaping LoopAdmin.Completion<Request.Response>
@@ -94,7 +94,7 @@ final class SourceCluster {
     // MARK: Topology
 
     /// Reads the topology from one broker.
-    func topology(then: @escaping Completion<ClusterTopology>) {
+    package func topology(then: @escaping Completion<ClusterTopology>) {
         topology(from: untriedBrokers.first.map { .node($0) } ?? .any) { [self] result in
             if let topology = result.value { knownBrokers = topology.brokers }
             then(result)
@@ -103,7 +103,7 @@ final class SourceCluster {
 
     /// Makes `topology(then:)` use another broker, because a broker that is partitioned from the controller reports an
     /// outdated topology.
-    func changeTopologySource() {
+    package func changeTopologySource() {
         untriedBrokers = untriedBrokers.isEmpty ? knownBrokers : Array(untriedBrokers.dropFirst())
     }
 
@@ -112,7 +112,7 @@ final class SourceCluster {
     /// If a partition had a new leader, at least that leader would report a different topology. Success therefore
     /// proves that the leaders in `expected` were current until this call, and that no other selected partition had
     /// records. A broker that has not responded for the failure timeout is exempt, and the result lists such brokers.
-    func confirm(_ expected: ClusterTopology, then: @escaping Completion<[BrokerID]>) {
+    package func confirm(_ expected: ClusterTopology, then: @escaping Completion<[BrokerID]>) {
         gather(expected.brokers, { topology(from: .node($0), then: $1) }) { [self] all in
             let exempt = expected.brokers.filter(isUnresponsive)
             let required = zip(expected.brokers, all).filter { !exempt.contains($0.0) }.map(\.1)
@@ -178,9 +178,11 @@ final class SourceCluster {
     }
 
     /// Lists the high watermarks or the log start offsets of partitions that have a leader.
-    func offsets(
+    ///
+    /// - Parameter replicaID: A consumer sends -1. With any broker ID, `latest` returns the log end offset.
+    package func offsets(
         _ spec: OffsetSpec, of partitions: [TopicPartition], in topology: ClusterTopology,
-        then: @escaping (PartitionResults<Offset>) -> Void
+        replicaID: Int32 = -1, then: @escaping (PartitionResults<Offset>) -> Void
     ) {
         var results = PartitionResults<Offset>()
         gather(byLeader(partitions, topology) { $0 }) { (group, done: @escaping (Bool) -> Void) in
@@ -194,7 +196,7 @@ final class SourceCluster {
                             timestamp: spec.wireValue)
                     })
             }
-            let request = ListOffsetsRequest(replicaID: -1, topics: topics)
+            let request = ListOffsetsRequest(replicaID: replicaID, topics: topics)
             send(request, to: .node(group.leader), versions: 4...7) { result in
                 if let error = result.error {
                     results.fail("Broker \(group.leader.rawValue)", error)
@@ -218,7 +220,9 @@ final class SourceCluster {
 
     /// Returns the producers for which no transaction coordinator is writing markers. The result omits any producer
     /// that no coordinator lists.
-    func settledProducers(in topology: ClusterTopology, then: @escaping (Set<ProducerID>) -> Void) {
+    package func settledProducers(
+        in topology: ClusterTopology, then: @escaping (Set<ProducerID>) -> Void
+    ) {
         let request = ListTransactionsRequest()
         let brokers = topology.brokers.filter { !isUnresponsive($0) }
         gather(brokers, { send(request, to: .node($0), then: $1) }) { results in
@@ -247,7 +251,21 @@ final class SourceCluster {
         waitsForRecords: Bool = false,
         then: @escaping (PartitionResults<BackupSession.FetchResult>) -> Void
     ) {
-        var results = PartitionResults<BackupSession.FetchResult>()
+        fetchPartitions(fetches, in: topology, bytesMax: bytesMax, waitsForRecords: waitsForRecords)
+        {
+            then(
+                PartitionResults(
+                    values: $0.values.compactMapValues(Self.result), failure: $0.failure))
+        }
+    }
+
+    /// Fetches like `fetch`, but returns each partition's part of the response as it is.
+    package func fetchPartitions(
+        _ fetches: [BackupSession.Fetch], in topology: ClusterTopology, bytesMax: Int,
+        waitsForRecords: Bool,
+        then: @escaping (PartitionResults<FetchResponse.PartitionData>) -> Void
+    ) {
+        var results = PartitionResults<FetchResponse.PartitionData>()
         let groups = byLeader(fetches, topology, partition: \.partition)
         let limit = Int32(
             clamping: min(Self.responseBytesMax, max(1, bytesMax / max(1, groups.count))))
@@ -269,7 +287,7 @@ final class SourceCluster {
                     let name = topic.topic.isEmpty ? names[topic.topicID] ?? "" : topic.topic
                     for found in topic.partitions {
                         let partition = TopicPartition(name, found.partitionIndex)
-                        results.values[partition] = Self.result(of: found)
+                        results.values[partition] = found
                         if found.errorCode != .none {
                             results.fail("\(partition)", found.errorCode)
                         }
