@@ -111,7 +111,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ReplicaRecovery", uses: "Controller", "LogCleaning"),
         module("Coordinators", uses: "Groups", "Replicas"),
         module("ClusterMembership", uses: "KRaftServer", "LogManager", "RequestPipeline"),
-        module("RequestDispatch", uses: "ClusterMembership", "Coordinators", "ReplicaRecovery"),
+        module("Mirroring", uses: "Coordinators", for: .size),
+        module("RequestDispatch", uses: "ClusterMembership", "Mirroring", "ReplicaRecovery"),
         module("KafkaAPIs", uses: "RequestDispatch"),
         module("TieredStorage", uses: "RemoteLogMetadata", "RemoteStorage", "Replicas"),
         module("Broker", uses: "HTTP", "KafkaAPIs", "TieredStorage"),
@@ -127,11 +128,13 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("MartletClient", uses: "ClientSetup", "Serialization"),
     ],
     "Sources/Adapters": [
-        module("RemoteLogClient", uses: "ClientRuntime", "TieredStorage", for: .size)
+        module("RemoteLogClient", uses: "ClientRuntime", "TieredStorage", for: .size),
+        module("MirrorRuntime", uses: "BackupRuntime", "MirrorCore", "Mirroring", for: .size),
     ],
     "Sources/Backup": [
         module("BackupCore", uses: "Cryptography", "InternalRecords", "Records"),
         module("BackupRuntime", uses: "BackupCore", "ClientRuntime", "LogStorage", "ObjectAccess"),
+        module("MirrorCore", uses: "BackupCore", "Metadata", "Patterns", for: .size),
         module("QuorumRecovery", uses: "LogStorage", "Metadata", for: .size),
     ],
     "Sources/Simulation": [
@@ -139,7 +142,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module(
             "InvariantChecking", uses: "Broker", "ClientRuntime", "SimulatedIO", for: .innerLoop),
         module(
-            "Simulation", uses: "BackupRuntime", "InvariantChecking", "QuorumRecovery",
+            "Simulation", uses: "InvariantChecking", "MirrorRuntime", "QuorumRecovery",
             "RemoteLogClient"),
     ],
     "Sources/Streams": [
@@ -205,8 +208,11 @@ let sources: KeyValuePairs<String, [Target]> = [
             for: .size),
     ],
     "Sources/Executables": [
-        executable("martlet", uses: "Broker", "ChildSupervision", "RemoteLogClient", "Tools")
-            .linking(symbolFlags()),
+        executable(
+            "martlet", uses: "Broker", "ChildSupervision", "MirrorRuntime", "RemoteLogClient",
+            "Tools"
+        )
+        .linking(symbolFlags()),
         executable(
             "simulate", uses: "ConnectCore", "MartletStreamsSimulation", "Platform", "RegistryCore"
         )
@@ -316,7 +322,9 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("ConnectMySQLTests"),
         tests("ConnectVerificationTests", uses: "TestSupport"),
     ],
-    "Tests/Backup": [tests("BackupCoreTests")],
+    "Tests/Backup": [
+        tests("BackupCoreTests"), tests("MirrorCoreTests", uses: "Controller", "TestSupport"),
+    ],
     "Tests/Console": [tests("WebConsoleTests", uses: "TestSupport")],
     "Tests/Tools": [tests("ToolsTests", uses: "TestSupport")],
     // The examples are targets of this package, so that testing them does not compile the libraries a second time.

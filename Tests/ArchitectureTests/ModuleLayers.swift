@@ -106,6 +106,9 @@ enum ModuleLayers {
             "Compression", "Cryptography", "Records", "RemoteLogMetadata",
         ]),
         "BackupRuntime": ModuleSet(modules: ["ProducerState"]),
+        "MirrorCore": ModuleSet(modules: ["Metadata"]),
+        "MirrorRuntime": ModuleSet(
+            layers: [.backup], modules: ["LogStorage", "Mirroring", "Replicas"]),
         "IdentityProviders": ModuleSet(modules: ["Cryptography"]),
         "Tools": ModuleSet(layers: [.connect]),
         "martlet": ModuleSet(
@@ -115,6 +118,7 @@ enum ModuleLayers {
                 "ChildSupervision",
                 "ServerCore", "Broker", "ClientSetup", "RegistryServer", "WebConsole",
                 "ClientRuntime", "ObjectAccess", "ObjectStore", "RemoteStorage", "TieredStorage",
+                "Mirroring",
             ]),
         "simulate": ModuleSet(
             layers: [.formats, .simulation],
@@ -123,7 +127,7 @@ enum ModuleLayers {
                 "ConnectCore",
             ]),
         "QuorumRecovery": ModuleSet(modules: ["Metadata"]),
-        "Simulation": ModuleSet(layers: [.backup]),
+        "Simulation": ModuleSet(layers: [.backup], modules: ["Mirroring"]),
         "MartletStreamsSimulation": ModuleSet(layers: [.simulation]),
     ]
 
@@ -226,7 +230,8 @@ enum ModuleLayers {
         layers: [.core, .formats, .stateMachines, .io, .server],
         modules: [
             "ClientModel", "ClientCore", "StreamsCore", "StreamsRuntime", "StreamsDSL",
-            "ConnectCore", "RegistryCore", "BackupCore", "BackupRuntime",
+            "ConnectCore", "RegistryCore", "BackupCore", "BackupRuntime", "MirrorCore",
+            "MirrorRuntime",
         ])
 
     /// The modules that may use `unsafe`. An entry `Module/Folder` applies to one folder of a module.

@@ -7,6 +7,7 @@ internal import HTTP
 internal import HTTPClient
 internal import HTTPServer
 internal import IdentityProviders
+internal import Mirroring
 internal import Model
 internal import Networking
 internal import Platform
@@ -170,7 +171,7 @@ enum ServerStart {
             startHTTPServer: startProbeServer,
             tieredStorage: try tieredStorage?.makeBackend(
                 in: world, identityProvider: identityProvider, log: logging.log("storage")),
-            serving: {},
+            mirroring: .linux, serving: {},
             failed: { cause in
                 writer.write(cause)
                 end(1)

@@ -5,6 +5,7 @@ internal import KRaftServer
 internal import KafkaAPIs
 internal import LogManager
 internal import Metadata
+public import Mirroring
 internal import Model
 public import Ports
 internal import ReplicaRecovery
@@ -33,6 +34,7 @@ public final class BrokerServer: Sendable {
     private let diskUsageMonitor: DiskUsageMonitor
     let brokerStorage: BrokerStorage
     let remoteLogs: RemoteLogService?
+    private let mirroring: ClusterMirrorBackend?
     private let socketServer: SocketServer
     let metricsListener: MetricsServer?
     /// The server on `metrics.listener`. `metricsListener` is the server on `http.listener`.
@@ -60,6 +62,7 @@ public final class BrokerServer: Sendable {
     ///   - resolveVariables: Replaces the config provider variables in dynamic configs.
     ///   - startHTTPServer: Starts the server behind `http.listener`. If it is nil, the node has no such listener.
     ///   - tieredStorage: The object store and the metadata client. If it is nil, the broker has no tiered storage.
+    ///   - mirroring: The client of the source clusters of mirrors. If it is nil, the broker copies no records.
     ///   - serving: Called once, on the metadata loop, when the node starts to serve.
     ///   - failed: Called with a message after a fatal error. The caller should print it and exit.
     public static func start(
@@ -68,7 +71,7 @@ public final class BrokerServer: Sendable {
         processStats: @escaping @Sendable () -> ProcessStats? = { nil },
         resolveVariables: @escaping PropertyResolver = { $0 },
         startHTTPServer: HTTPServerStarter? = nil, tieredStorage: TieredStorageBackend? = nil,
-        serving: @escaping @Sendable () -> Void,
+        mirroring: ClusterMirrorBackend? = nil, serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
     ) throws(StartError) -> BrokerServer {
         for warning in configuration.warnings {
@@ -86,15 +89,17 @@ public final class BrokerServer: Sendable {
         if let loadError = node.authConfig.loadError { throw StartError(loadError) }
         let remoteLogs = tieredStorage.map { RemoteLogService($0, node: node) }
         return try BrokerServer(
-            node, checked, startHTTPServer, remoteLogs, serving: serving, failed: failed)
+            node, checked, startHTTPServer, (remoteLogs, mirroring), serving: serving,
+            failed: failed)
     }
 
     private init(
         _ node: Node, _ checked: ValidatedLogDirectories, _ startHTTPServer: HTTPServerStarter?,
-        _ remoteLogs: RemoteLogService?, serving: @escaping @Sendable () -> Void,
+        _ backends: (remoteLogs: RemoteLogService?, mirroring: ClusterMirrorBackend?),
+        serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
     ) throws(StartError) {
-        (self.node, self.remoteLogs) = (node, remoteLogs)
+        (self.node, remoteLogs, mirroring) = (node, backends.remoteLogs, backends.mirroring)
         let brokerStorage = BrokerStorage(directories: checked.handles)
         self.brokerStorage = brokerStorage
         diskUsageMonitor = DiskUsageMonitor(node: node, directories: checked.directories)
@@ -156,9 +161,10 @@ public final class BrokerServer: Sendable {
     ) {
         let (node, shards, cluster, logMaintenance) = (node, shards, cluster, logMaintenance)
         for shard in shards {
-            shard.post { [remoteLogs] shard in
+            shard.post { [remoteLogs, mirroring] shard in
                 let replicas = shard.replicaManager
                 replicas.remoteLogs = remoteLogs.map { RemoteLogManager(replicas, service: $0) }
+                shard.mirrorManager.backend = mirroring
                 shard.connect(to: group)
                 shard.connect(to: cluster, as: controlPlane)
                 shard.start()

@@ -1,6 +1,7 @@
 internal import KRaftServer
 package import Model
 package import ServerCore
+package import Wire
 package import WireMessages
 
 extension ControlPlane: ControlPlaneClient {
@@ -12,6 +13,17 @@ extension ControlPlane: ControlPlaneClient {
 
     package func reportCommit(of producer: ProducerID, inDeletedTopic topic: TopicID) {
         deletedTopics.reportCommit(of: producer, in: topic)
+    }
+
+    package func sendExtension(
+        _ field: RawTaggedField,
+        _ completion: @escaping (Result<[RawTaggedField], PeerError>) -> Void
+    ) {
+        var request = AssignReplicasToDirsRequest()
+        request.unknownTaggedFields = [field]
+        channel.send(request, versions: 0...0, timeout: .seconds(5)) {
+            completion($0.map(\.unknownTaggedFields))
+        }
     }
 
     package func requestCheckpoints() { checkpointsRequested?() }

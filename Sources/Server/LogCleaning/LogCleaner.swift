@@ -107,11 +107,8 @@ package final class LogCleaner {
         // Do not compact during a move. The copy could already contain a value whose tombstone would be dropped now.
         guard partition.future == nil else { return nil }
         do throws(LogError) {
-            let log = partition.log
-            return try log.logToClean(
-                rules,
-                lastStableOffset: log.lastStableOffset(highWatermark: partition.highWatermark),
-                now: context.loop.wallTime)
+            return try partition.log.logToClean(
+                rules, lastStableOffset: partition.lastStableOffset, now: context.loop.wallTime)
         } catch {
             handleFailure(partition, error)
             return nil

@@ -3,6 +3,7 @@ package import Controller
 internal import Coordinators
 package import LogManager
 package import Metadata
+internal import Mirroring
 package import Model
 internal import ReplicaRecovery
 internal import Replicas
@@ -33,6 +34,7 @@ extension Shard: MetadataListener {
             context.node.clientTelemetry.reloadSubscriptions(from: next)
         }
         if context.servesDeadLetterQueues != usedDeadLetterQueues { shares.settingsChanged() }
+        mirrorManager.metadataChanged(delta, isReload: placement.mustReconcile)
         recoveryManager.deletedLogs.metadataChanged(isReload: placement.mustReconcile)
         if placement.mustReconcile {
             brokerSettingsChanged()

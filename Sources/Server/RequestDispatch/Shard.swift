@@ -2,6 +2,7 @@ package import ClusterMembership
 package import Coordinators
 internal import LogCleaning
 package import LogManager
+package import Mirroring
 package import Model
 package import Ports
 package import ReplicaRecovery
@@ -21,6 +22,7 @@ package final class Shard {
     let fetcherManager: ReplicaFetcherManager
     package let recoveryManager: RecoveryManager
     package let coordinatorManager: CoordinatorManager
+    package let mirrorManager: MirrorManager
     package let connectionManager: ConnectionManager
     package let topicWaiter: TopicWaiter
     /// The share group delivery state of the partitions that this shard leads.
@@ -50,6 +52,7 @@ package final class Shard {
         topicWaiter = TopicWaiter(context: context)
         coordinatorManager = CoordinatorManager(
             replicaManager: replicaManager, appender: appender, topicWaiter: topicWaiter)
+        mirrorManager = MirrorManager(replicaManager, coordinatorManager)
         connectionManager = ConnectionManager(context: context)
         replicaManager.partitionListener = self
         replicaManager.followerListener = fetcherManager
@@ -66,6 +69,7 @@ package final class Shard {
         fetchSessions.peers = group.fetchSessions
         coordinatorManager.peers = group.coordinatorManagers
         shares.peers = group.shares
+        mirrorManager.peers = group.mirrorManagers
     }
 
     /// Connects the shard to the control plane. Both arguments must refer to the same object.
@@ -108,6 +112,7 @@ package final class Shard {
         // Parked requests in the partitions refer back to the shard.
         replicaManager.partitions = [:]
         replicaManager.remoteLogs = nil
+        mirrorManager.close()
         fetcherManager.processEnded()
         coordinatorManager.groupCoordinators = [:]
         topicWaiter.topicWaits = []
@@ -121,6 +126,7 @@ extension Shard: PartitionListener {
     package func leadershipBegan(_ partition: Partition, _ epoch: LeaderEpoch) {
         coordinatorManager.leadershipBegan(partition, epoch)
         shares.leadershipBegan(partition, epoch)
+        mirrorManager.leadershipChanged(of: partition)
         guard partition.name.topic == InternalTopics.offsets else { return }
         leadershipEnded(partition)
         coordinatorManager.startGroupCoordinator(at: partition, epoch)
@@ -129,5 +135,6 @@ extension Shard: PartitionListener {
     package func leadershipEnded(_ partition: Partition) {
         coordinatorManager.leadershipEnded(partition)
         shares.leadershipEnded(partition)
+        mirrorManager.leadershipChanged(of: partition)
     }
 }

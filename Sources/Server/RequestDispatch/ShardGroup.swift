@@ -1,6 +1,7 @@
 package import ClusterMembership
 internal import Coordinators
 package import LogManager
+internal import Mirroring
 package import Ports
 package import ReplicaRecovery
 internal import Replicas
@@ -14,6 +15,7 @@ package struct ShardGroup: Sendable {
     let fetchSessions: [LoopBound<FetchSessionManager>]
     let coordinatorManagers: [LoopBound<CoordinatorManager>]
     let shares: [LoopBound<SharePartitionManager>]
+    let mirrorManagers: [LoopBound<MirrorManager>]
     package let logReceivers: [LoopBound<any LoadedLogListener>]
     package let logOwners: [LoopBound<any LogMaintainer>]
     package let metadataListeners: [LoopBound<any MetadataListener>]
@@ -29,6 +31,7 @@ package struct ShardGroup: Sendable {
         fetchSessions = bind { $0.fetchSessions }
         coordinatorManagers = bind { $0.coordinatorManager }
         shares = bind { $0.shares }
+        mirrorManagers = bind { $0.mirrorManager }
         logReceivers = bind { $0.replicaManager.placement }
         logOwners = bind { $0.replicaManager.maintenance }
         metadataListeners = bind { $0 }

@@ -73,7 +73,7 @@ enum OffsetForLeaderEpochHandler {
             result.end = partition.log.logEndOffset
             return result
         }
-        let end = partition.log.endOffset(of: lookup.epoch)
+        let end = partition.endOffset(of: lookup.epoch)
         result.epoch = end.epoch
         result.end = end.offset
         return result

@@ -2,6 +2,7 @@ internal import Bytes
 internal import Configuration
 internal import Controller
 internal import KRaftServer
+internal import InternalRecords
 internal import Metadata
 internal import Model
 internal import Ports
@@ -9,6 +10,7 @@ internal import RequestDispatch
 internal import RequestPipeline
 internal import ServerCore
 internal import Telemetry
+internal import Wire
 internal import WireMessages
 
 /// The handler for DescribeConfigs (v1 to v4, KIP-133), which returns the configs of topics, brokers, broker loggers
@@ -69,6 +71,18 @@ enum DescribeConfigsHandler {
         return response
     }
 
+    /// Returns the mirror state of a topic if the request asks for it. Another cluster's mirror uses that state to
+    /// recognize a failback or a cycle (decision 0380).
+    private static func mirrorFields(
+        of id: TopicID, _ request: DescribeConfigsRequest, _ image: MetadataImage
+    ) -> [RawTaggedField] {
+        guard request.unknownTaggedFields.contains(where: { $0.tag == MirroredTopicState.tag }),
+            var state = image.mirroredTopic(id)?.state
+        else { return [] }
+        state.failure = ""
+        return [state.field()]
+    }
+
     private static func result(
         _ resource: DescribeConfigsRequest.DescribeConfigsResource,
         _ request: DescribeConfigsRequest, _ view: NodeConfigView, _ cache: inout ConfigCache
@@ -84,10 +98,11 @@ enum DescribeConfigsHandler {
                 result.errorCode = .invalidTopicException
                 return result
             }
-            guard view.image.topicID(named: resource.resourceName) != nil else {
+            guard let id = view.image.topicID(named: resource.resourceName) else {
                 result.errorCode = .unknownTopicOrPartition
                 return result
             }
+            result.unknownTaggedFields = mirrorFields(of: id, request, view.image)
             entries = { view.settings.topicEntries(view.overrides(.topic, resource.resourceName)) }
         case .broker where resource.resourceName.isEmpty:
             entries = { view.settings.clusterDefaultEntries }

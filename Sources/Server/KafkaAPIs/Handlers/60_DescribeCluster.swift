@@ -12,12 +12,15 @@ internal import WireMessages
 ///
 /// - v1: adds the endpoint type, so that a controller listener can return the controllers (KIP-919).
 /// - v2: can include fenced brokers (KIP-1073).
+///
+/// A request with a message about cluster mirrors in a tagged field goes to `ClusterMirrorHandler`.
 enum DescribeClusterHandler {
     private static let brokersType: Int8 = 1
     private static let controllersType: Int8 = 2
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: DescribeClusterRequest = try scope.request()
+        guard try !ClusterMirrorHandler.handle(request, scope) else { return }
         let listener = scope.context.listener
         var response = DescribeClusterResponse(
             endpointType: request.endpointType, clusterID: scope.shard.context.node.clusterID)

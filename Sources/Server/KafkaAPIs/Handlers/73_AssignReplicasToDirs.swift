@@ -7,7 +7,8 @@ internal import Wire
 internal import WireMessages
 
 /// The handler for AssignReplicasToDirs (v0), with which a broker reports the log directories of its replicas to the
-/// active controller (KIP-858). A Martlet broker also uses it to send a `DeletedTopicReport` in a tagged field.
+/// active controller (KIP-858). A Martlet broker also uses it to send a `DeletedTopicReport` or a
+/// `ClusterMirrorChange` in a tagged field.
 enum AssignReplicasToDirsHandler {
     static func handle(
         _ request: AssignReplicasToDirsRequest, version: Int16, _ driver: ControllerDriver,
@@ -15,6 +16,8 @@ enum AssignReplicasToDirsHandler {
     ) {
         guard !request.unknownTaggedFields.contains(where: { $0.tag == DeletedTopicReport.tag })
         else { return handleDeletedTopicReport(request, driver, completion: completion) }
+        guard !request.unknownTaggedFields.contains(where: { $0.tag == ClusterMirrorChange.tag })
+        else { return ClusterMirrorHandler.handle(request, driver, completion: completion) }
         var assignments: [DirectoryAssignment] = []
         for directory in request.directories {
             for topic in directory.topics {

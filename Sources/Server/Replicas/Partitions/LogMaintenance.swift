@@ -154,9 +154,13 @@ package final class LogMaintenance: LogMaintainer {
             removeSegmentsBelowStart(of: partition)
             guard !context.isDeletionHeld else { return }
             partition.forgetRemoteSegmentsIfDisabled()
-            let removal = try partition.log.deleteOldSegments(
-                highWatermark: partition.highWatermark, now: context.loop.wallTime)
-            if let removal { handleDeletedSegments(removal, of: partition) }
+            // The log start offset of a mirrored topic follows the source.
+            if !partition.isMirrored,
+                let removal = try partition.log.deleteOldSegments(
+                    highWatermark: partition.highWatermark, now: context.loop.wallTime)
+            {
+                handleDeletedSegments(removal, of: partition)
+            }
             replicaManager.remoteLogs?.applyLocalRetention(to: partition)
         } catch {
             partition.storageFailed(error)

@@ -35,6 +35,7 @@ extension Partition {
             outcome.currentLeader = currentLeader
             return .rejected(outcome)
         }
+        if mirror != nil, let outcome = mirrorOutcome(of: part) { return outcome }
         guard hasSpaceAsLeader(isTransactionMarker: part.end != nil) else {
             return .rejected(.failure(.kafkaStorageError, directory.noSpace.description))
         }
@@ -234,7 +235,7 @@ extension Partition {
         return .failure(.kafkaStorageError, message)
     }
 
-    private func appendedAsLeader(bytes: Int, records: Int) {
+    func appendedAsLeader(bytes: Int, records: Int) {
         let end = log.logEndOffset
         leader?.appended(upTo: end, now: context.loop.now)
         context.metrics.recordAppend(topic: name.topic, bytes: bytes, records: records)

@@ -50,7 +50,9 @@ extension Partition {
         if let rejection = validateEpochAndRole(currentLeaderEpoch: .none) {
             return DeleteRecordsResult(error: rejection.error)
         }
-        guard settings.mayDeleteRecords else { return DeleteRecordsResult(error: .policyViolation) }
+        guard settings.mayDeleteRecords, !isMirrored else {
+            return DeleteRecordsResult(error: .policyViolation)
+        }
         let offset = part.offset == .none ? highWatermark : part.offset
         guard offset >= .zero, offset <= highWatermark else {
             return DeleteRecordsResult(error: .offsetOutOfRange)

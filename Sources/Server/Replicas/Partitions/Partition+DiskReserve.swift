@@ -38,7 +38,9 @@ extension Partition {
         var batches = RecordBatchSequence(records)
         do throws(RecordBatchError) {
             guard isNeeded, let header = try batches.next()?.header else { return false }
-            return header.isControl || header.partitionLeaderEpoch < assigned.leaderEpoch
+            // All records of a mirrored log have earlier epochs.
+            return header.isControl
+                || !keepsSourceEpochs && header.partitionLeaderEpoch < assigned.leaderEpoch
         } catch {
             // The append rejects the corrupt batch once the disk has space.
             return false

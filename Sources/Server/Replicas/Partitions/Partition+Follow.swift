@@ -29,12 +29,14 @@ extension Partition {
             $0.isr.contains(context.nodeID) || $0.eligibleLeaderReplicas.contains(context.nodeID)
         }
         let keepsPrefix = !isUnexamined || isElectable != false
-        let target = keepsPrefix ? max(point, log.logStartOffset) : log.logStartOffset
+        let target = truncationTarget(
+            removingFrom: keepsPrefix ? max(point, log.logStartOffset) : log.logStartOffset)
         let impact = impact(ofTruncatingTo: target, leader: follower.leader)
         try setAside(Removal(reason: .truncation, impact: impact, offset: target)) {
             [self] destination throws(LogError) in
-            if target < highWatermark {
-                // Committed records diverge only if the leader was elected uncleanly or has lost data.
+            if target < highWatermark, mirror == nil {
+                // Without a mirror, committed records diverge only if the leader was elected uncleanly or has lost
+                // data.
                 context.node.log.error(
                     "truncatedBelowHighWatermark",
                     [
@@ -56,13 +58,18 @@ extension Partition {
                 "leaderEpoch": follower.leaderEpoch.rawValue,
             ])
         _ = try log.truncate(to: target, now: context.loop.wallTime, movingSegmentsTo: destination)
+        self.follower?.truncated(to: log.logEndOffset)
+        logTruncated()
+        replicaManager.followerListener?.followerOffsetsChanged(self)
+    }
+
+    /// Updates the replica after the end of its log was removed.
+    func logTruncated() {
         truncationClassifier.truncated(to: log.logEndOffset)
         removeTruncatedCorruptRanges()
-        self.follower?.truncated(to: log.logEndOffset)
         future?.sourceChanged()
         lowerCheckpointsToLogEnd()
         syncIfNeeded()
-        replicaManager.followerListener?.followerOffsetsChanged(self)
     }
 
     /// Restarts the log at `offset`, the leader's log start offset, because the leader no longer has the records that
@@ -110,7 +117,8 @@ extension Partition {
         isLogEndConfirmed = leaderHighWatermark <= log.logEndOffset || isLogEndConfirmed
         if leaderHighWatermark <= log.logEndOffset, !isTruncationPending { clearLoss() }
         follower?.endCopyIfComplete(
-            leaderHighWatermark: leaderHighWatermark, lastEpoch: log.latestEpoch)
+            leaderHighWatermark: leaderHighWatermark,
+            lastEpoch: keepsSourceEpochs ? assigned.leaderEpoch : log.latestEpoch)
         if follower?.applyLeaderHighWatermark(leaderHighWatermark) == true { highWatermarkMoved() }
         guard logStart > log.earliestOffset, logStart <= highWatermark else { return }
         do throws(LogError) {

@@ -141,7 +141,7 @@ extension Partition {
         var result = FetchPartitionResult()
         result.highWatermark = highWatermark
         result.logStartOffset = log.earliestOffset
-        result.lastStableOffset = log.lastStableOffset(highWatermark: highWatermark)
+        result.lastStableOffset = lastStableOffset
         result.readableEnd = readableEnd(for: reader)
         result.hasNewHighWatermark = target.needsHighWatermark(highWatermark)
         result.preferredReplica = preferredReadReplica(for: reader, from: target.fetchOffset)
@@ -282,7 +282,7 @@ extension Partition {
     /// Returns a result with the diverging epoch if the fetcher's last fetched epoch and offset do not match this log
     /// (KIP-595).
     private func divergingEpochResult(from target: FetchPartitionParams) -> FetchPartitionResult? {
-        let own = log.endOffset(of: target.lastFetchedEpoch)
+        let own = endOffset(of: target.lastFetchedEpoch)
         guard own.offset != .none, own.epoch != .none else {
             return .failure(.offsetOutOfRange)
         }

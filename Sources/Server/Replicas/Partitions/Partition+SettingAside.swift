@@ -181,6 +181,8 @@ extension Partition {
         do throws(LogError) {
             let isOnlyReplica = state.replicas == [context.nodeID]
             try log.setHasOtherReplicas(!isOnlyReplica)
+            // An epoch of this cluster that has no records would reject the source's lower epochs.
+            if keepsSourceEpochs { try log.truncate(to: log.logEndOffset, now: .none) }
             if isOnlyReplica, try log.repairLeaderEpochs(above: state.leaderEpoch) {
                 context.node.log.warn(
                     "batchHeaderRepaired", ["partition": name, "field": "leaderEpoch"])

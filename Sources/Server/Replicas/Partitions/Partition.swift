@@ -29,6 +29,8 @@ package final class Partition {
     package unowned let replicaManager: ReplicaManager
     package let context: ShardContext
     package var settings: TopicSettings
+    /// The state of the cluster mirror, if the topic is mirrored or has failed over.
+    package internal(set) var mirror: PartitionMirrorState?
     /// The partition's leader, epochs, replicas and ISR, as last applied to this replica.
     package private(set) var assigned: ReplicaAssignmentState
 
@@ -72,6 +74,8 @@ package final class Partition {
         self.log = log
         self.directory = directory
         self.settings = settings
+        mirror = PartitionMirrorState(
+            replicaManager.mirroredTopics[key.topicID], partition: key.partition)
         assigned = .unknown
         truncationClassifier = TruncationClassifier(logEnd: log.logEndOffset)
         self.replicaManager = replicaManager
@@ -96,8 +100,7 @@ package final class Partition {
     package func readableEnd(for reader: FetchClient) -> Offset {
         switch reader {
         case .follower: log.logEndOffset
-        case .consumer(let readCommitted, _):
-            readCommitted ? log.lastStableOffset(highWatermark: highWatermark) : highWatermark
+        case .consumer(let readCommitted, _): readCommitted ? lastStableOffset : highWatermark
         }
     }
 
@@ -176,7 +179,7 @@ package final class Partition {
             return
         }
         let known = highWatermark
-        guard !isNewer(log, than: state) else {
+        guard !isNewer(log, than: state), !hasRecordsBeyondCut else {
             stepDown()
             return
         }
@@ -191,7 +194,7 @@ package final class Partition {
         guard !isOffline else { return }
         // Record the epoch's start offset first, so that queries for the previous epoch's end are correct (KIP-101).
         do throws(LogError) {
-            try log.beginEpoch(state.leaderEpoch)
+            if !keepsSourceEpochs { try log.beginEpoch(state.leaderEpoch) }
         } catch {
             stepDown()
             storageFailed(error)

@@ -1,3 +1,4 @@
+package import InternalRecords
 package import LogManager
 package import LogStorage
 internal import Metadata
@@ -15,6 +16,8 @@ package final class ReplicaManager {
     package let context: ShardContext
     let groupCommit: GroupCommit
     package var partitions: [PartitionKey: Partition] = [:]
+    /// The states of all topics that are mirrored or have failed over, from which a new replica takes its state.
+    package var mirroredTopics: [TopicID: MirroredTopicState] = [:]
     package let storage: BrokerStorage
     /// The number of searches by timestamp that are waiting for a background thread.
     var backgroundSearches = 0

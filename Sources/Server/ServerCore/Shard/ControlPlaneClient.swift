@@ -1,5 +1,6 @@
 public import Model
 public import Replication
+public import Wire
 public import WireMessages
 
 /// The operations that the components of a shard request from the node's control plane.
@@ -12,6 +13,12 @@ public protocol ControlPlaneClient: AnyObject, SendableMetatype {
     func assign(_ key: PartitionKey, to directory: DirectoryID)
     /// Reports to the active controller that a transaction which wrote to a deleted topic was committed.
     func reportCommit(of producer: ProducerID, inDeletedTopic topic: TopicID)
+    /// Sends a tagged field to the active controller, in an AssignReplicasToDirs request without assignments.
+    /// `completion` receives the tagged fields of the response.
+    func sendExtension(
+        _ field: RawTaggedField,
+        _ completion: @escaping (Result<[RawTaggedField], PeerError>) -> Void
+    )
     /// Reports a failed log directory with the next heartbeat.
     func directoryFailed(_ id: DirectoryID)
     /// Requests that the checkpoint files of all log directories be rewritten soon.

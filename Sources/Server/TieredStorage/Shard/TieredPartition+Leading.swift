@@ -60,7 +60,7 @@ extension TieredPartition {
             metadataLoss == nil
         else { return nil }
         let (log, remote) = (partition.log, remoteLog())
-        let stable = log.lastStableOffset(highWatermark: partition.highWatermark)
+        let stable = partition.lastStableOffset
         guard let next = remote.segmentsAwaitingCopy(among: sealedSegments).first,
             let offsets = remote.copyOffsets(of: next, lastStableOffset: stable),
             let segment = log.sealedSegments.first(where: { $0.offsets == next.offsets }),

@@ -4,6 +4,8 @@ internal import Health
 internal import InternalRecords
 internal import LogStorage
 public import Metadata
+internal import MirrorRuntime
+internal import Mirroring
 public import Model
 internal import Ports
 internal import ServerCore
@@ -180,6 +182,7 @@ public final class SimulatedNode: @unchecked Sendable {
                 configuration, world: world, logging: logging(), metrics: metrics,
                 processStats: { nil },
                 tieredStorage: objectStore?.backend(for: process, in: world, configuration),
+                mirroring: ClusterMirrorBackend(configure: { _, _ in [] }),
                 serving: { [weak self] in self?.isServing = true },
                 failed: { [weak self] cause in self?.failed(process, cause) })
             servers.append((server, loops))

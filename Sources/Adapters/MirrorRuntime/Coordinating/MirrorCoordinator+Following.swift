@@ -1,0 +1,208 @@
+internal import BackupCore
+internal import BackupRuntime
+internal import ClientRuntime
+internal import Configuration
+internal import InternalRecords
+internal import Metadata
+internal import MirrorCore
+internal import Mirroring
+internal import Model
+internal import Ports
+internal import ServerCore
+
+/// The part of a round that copies the source's new topics, partitions, configs and ACLs.
+extension MirrorCoordinator {
+    struct Following {
+        /// The time of the next comparison of the configs and the ACLs.
+        var refreshTime = Instant.zero
+        /// The phases of the topics at the latest comparison. A topic that has changed its phase is compared at once.
+        var phases: [MirrorPhase] = []
+        /// The new topics that could not be created, with the causes. The next refresh tries these topics again.
+        var refusedTopics: [Identifier: String] = [:]
+        /// The config changes of the previous refresh. A change that is still needed has been rejected.
+        var configChanges: [Identifier: [ClusterMirrorChange.TopicConfig]] = [:]
+        var refreshProblems: [String] = []
+        var warnings: [String] = []
+        /// True if the source denies DESCRIBE on `__consumer_offsets`, and therefore omits it from its metadata.
+        var isOffsetsTopicHidden = false
+
+        var problems: [String] {
+            refreshProblems
+                + refusedTopics.sorted { $0.key < $1.key }.map {
+                    "Topic \($0.key) is not mirrored. \($0.value)"
+                }
+        }
+    }
+
+    /// The largest number of topics that one round creates.
+    private static let newTopicsMax = 50
+
+    /// Makes the destination follow the source. `then` receives true if the mirror has changed.
+    func follow(
+        _ topology: ClusterTopology, _ planner: MirrorPlanner,
+        then: @escaping SourceCluster.Completion<Bool>
+    ) {
+        let topics = SourceTopic.all(in: topology)
+        let phases = planner.mirror.topics.map(\.state.phase)
+        let isDue = loop.now >= following.refreshTime || phases != following.phases
+        let unknown = Set(topics.keys).subtracting(planner.mirror.topics.map(\.name))
+            .filter(settings.selects(topic:)).sorted()
+        let new = unknown.filter {
+            planner.image.topicID(named: $0) == nil && (isDue || following.refusedTopics[$0] == nil)
+        }.prefix(Self.newTopicsMax)
+        let compared =
+            isDue ? planner.mirror.topics.filter(\.state.phase.isCopying).map(\.name) : []
+        source.configs(of: compared.filter { topics[$0] != nil } + new) { [self] result in
+            guard let found = result.value else { return then(result.map { _ in false }) }
+            // A transaction may already have written to a new topic, so the next cut must wait for that topic.
+            if let name = new.first(where: {
+                found.configs[$0] == nil && found.errors[$0] != .topicAuthorizationFailed
+            }) {
+                return then(
+                    .failure(BackupError("The configs of the new topic \(name) cannot be read.")))
+            }
+            var changes: [(change: ClusterMirrorChange, newTopic: Identifier?)] = []
+            if isDue {
+                beginRefresh(
+                    found, planner,
+                    existing: unknown.filter { planner.image.topicID(named: $0) != nil })
+            }
+            if let change = planner.follow(topics, configs: found.configs) {
+                changes.append((change, nil))
+            }
+            for name in new {
+                if let change = discover(name, topics[name], found, planner) {
+                    changes.append((change, name))
+                }
+            }
+            refreshPermissions(isDue: isDue, topology, planner) { [self] aclChange in
+                if let aclChange { changes.append((aclChange, nil)) }
+                guard !changes.isEmpty else { return then(.success(false)) }
+                // One broker with outdated metadata must not make a topic fail.
+                source.confirm(topology) { [self] result in
+                    if let error = result.error { return then(.failure(error)) }
+                    submit(changes[...], at: planner.mirror.revision) {
+                        then(.success($0 != planner.mirror.revision))
+                    }
+                }
+            }
+        }
+    }
+
+    private func beginRefresh(
+        _ found: SourceCluster.TopicConfigResults, _ planner: MirrorPlanner, existing: [Identifier]
+    ) {
+        let previous = following.configChanges
+        following = Following(
+            refreshTime: loop.now + settings.refreshInterval,
+            phases: planner.mirror.topics.map(\.state.phase),
+            refreshProblems: [found.problem].compactMap { $0 },
+            isOffsetsTopicHidden: following.isOffsetsTopicHidden)
+        following.warnings = existing.map {
+            "Topic \($0) is not mirrored, because it already exists in this cluster. Start it with --start, or "
+                + "exclude it with --exclude."
+        }
+        for (name, configs) in found.configs.sorted(by: { $0.key < $1.key }) {
+            let (changes, invalid) = planner.configChanges(of: name, to: configs)
+            guard planner.image.topicID(named: name) != nil else { continue }
+            following.configChanges[name] = changes
+            let rejected =
+                invalid + changes.filter { previous[name]?.contains($0) == true }.map(\.name)
+            guard !rejected.isEmpty else { continue }
+            following.warnings.append(
+                "This cluster rejects the source's \(rejected.joined(separator: ", ")) for topic \(name). Add "
+                    + "these configs to mirror.topic.properties.exclude.")
+        }
+    }
+
+    private func discover(
+        _ name: Identifier, _ topic: SourceTopic?, _ found: SourceCluster.TopicConfigResults,
+        _ planner: MirrorPlanner
+    ) -> ClusterMirrorChange? {
+        guard let topic, let configs = found.configs[name] else {
+            following.refusedTopics[name] = "The source denies DESCRIBE_CONFIGS on the topic."
+            return nil
+        }
+        do {
+            return try planner.discover(
+                .init(name, topic, configs),
+                defaultReplicationFactor: manager.context.brokerSettings.int(
+                    "default.replication.factor"),
+                now: loop.wallTime)
+        } catch {
+            following.refusedTopics[name] = error.description
+            return nil
+        }
+    }
+
+    /// Checks whether the source hides its group offsets, and compares the ACLs. `then` receives the change of the
+    /// ACLs.
+    private func refreshPermissions(
+        isDue: Bool, _ topology: ClusterTopology, _ planner: MirrorPlanner,
+        then: @escaping (ClusterMirrorChange?) -> Void
+    ) {
+        guard isDue, planner.mirror.topics.contains(where: \.state.phase.isCopying) else {
+            return then(nil)
+        }
+        let offsets = TopicSelection.offsetsTopic
+        guard topology.partitions[TopicPartition(offsets, 0)] == nil else {
+            following.isOffsetsTopicHidden = false
+            return compareAcls(planner, then: then)
+        }
+        source.admin.metadata(of: [offsets]) { [self] result in
+            if let metadata = result.value {
+                if case .rejected(.topicAuthorizationFailed, _)? = metadata.topic(offsets).error {
+                    following.isOffsetsTopicHidden = true
+                } else {
+                    following.isOffsetsTopicHidden = false
+                }
+            }
+            compareAcls(planner, then: then)
+        }
+    }
+
+    private func compareAcls(
+        _ planner: MirrorPlanner, then: @escaping (ClusterMirrorChange?) -> Void
+    ) {
+        guard settings.copiesAcls else { return then(nil) }
+        source.acls { [self] result in
+            if let error = result.error { following.warnings.append(error.description) }
+            guard let acls = (result.value ?? nil).map(planner.relevantAcls) else {
+                return then(nil)
+            }
+            guard manager.context.authorizer == nil else { return then(planner.follow(acls: acls)) }
+            if !acls.isEmpty {
+                following.warnings.append(
+                    "The source's ACLs are not copied, because this cluster has no authorizer. Every client of "
+                        + "this cluster can read the mirrored topics.")
+            }
+            then(nil)
+        }
+    }
+
+    /// Submits independent changes one after the other, so that a rejected change does not block the other changes.
+    /// `then` receives the mirror's last revision.
+    private func submit(
+        _ changes: ArraySlice<(change: ClusterMirrorChange, newTopic: Identifier?)>,
+        at revision: Int64,
+        then: @escaping (Int64) -> Void
+    ) {
+        guard var next = changes.first else { return then(revision) }
+        next.change.expectedRevision = revision
+        submit(next.change) { [self, next] result in
+            if result.error == nil { logPhases(of: next.change) }
+            if let error = result.error {
+                guard error.code != .invalidUpdateVersion, error.code.retryPolicy == .fail else {
+                    following.configChanges = [:]
+                    return then(revision)
+                }
+                if let name = next.newTopic {
+                    following.refusedTopics[name] = error.description
+                } else if !following.refreshProblems.contains(error.description) {
+                    following.refreshProblems.append(error.description)
+                }
+            }
+            submit(changes.dropFirst(), at: result.value ?? revision, then: then)
+        }
+    }
+}

@@ -1,0 +1,245 @@
+internal import BackupCore
+internal import BackupRuntime
+internal import Bytes
+internal import ClientRuntime
+internal import InternalRecords
+internal import Metadata
+internal import MirrorCore
+internal import Mirroring
+internal import Model
+internal import Ports
+internal import ServerCore
+internal import Telemetry
+
+/// The coordinator of one mirror, which runs on one broker (decision 0380). It has no state that must survive, because
+/// every decision is a change of the metadata.
+///
+/// Two loops run independently. The first loop moves topics to their next phase, and works without the source. The
+/// second loop works in rounds: a round follows the source's changes, and then searches for a cut.
+final class MirrorCoordinator {
+    private static let idleInterval = Duration.milliseconds(500)
+    /// The interval while a topic fails over or fails back, and the pause after a change.
+    private static let busyInterval = Duration.milliseconds(30)
+    /// The time for which rounds may fail before the cause is reported. Single failures are normal.
+    private static let failureGracePeriod = Duration.seconds(3)
+
+    let name: Identifier
+    let manager: MirrorManager
+    let settings: MirrorSettings
+    let source: SourceCluster
+    let reader: OffsetsReader
+    /// The state of the copy of the source's topic list, configs and ACLs.
+    var following = Following()
+    /// The time since which each topic has waited to join the cuts.
+    var joiningSince: [TopicID: Instant] = [:]
+    /// The time since which each topic in the phase `switching` is known to be read-only at the source.
+    var fencedSince: [TopicID: Instant] = [:]
+    /// The end offsets of each switching topic whose source is not read-only. `fencedSince` has the time of their last
+    /// change.
+    var quietEnds: [TopicID: [Int64]] = [:]
+    /// The time of the latest cut that was not stored, because it was equal to the stored cut.
+    var confirmedCutTime = Timestamp.none
+    /// The reason why a switch has not finished with the latest cut.
+    var switchProblem: String?
+    private(set) var isClosed = false
+    /// The revision that this broker's metadata must reach before the next decision.
+    private var submittedRevision: Int64 = -1
+    private var roundFailure: (cause: String, since: Instant)?
+    private var unfencing: (problem: String?, retryTime: Instant) = (nil, .zero)
+    private var failoverProblem: String?
+    private var failoverSince: Instant?
+
+    init(_ name: Identifier, _ mirror: MirrorSource, _ manager: MirrorManager) {
+        (self.name, self.manager, settings) = (name, manager, mirror.settings)
+        source = mirror.makeClient {
+            [settings = mirror.settings, context = manager.context] topic in
+            settings.selects(topic: topic)
+                || context.image.topicID(named: topic).flatMap(context.image.mirroredTopic)?.state
+                    .mirrorName == name
+        }
+        reader = OffsetsReader(
+            mirror, loop: manager.context.loop, entropy: manager.context.node.world.entropy)
+    }
+
+    var loop: any EventLoop { manager.context.loop }
+
+    func start(reachesSource: Bool) {
+        advance()
+        if reachesSource { runRound() }
+    }
+
+    func close() {
+        isClosed = true
+        reader.close()
+        source.admin.close()
+    }
+
+    func complete(_ report: inout ClusterMirrorReport) {
+        (report.coordinatorTimeMs, report.confirmedCutTimeMs) = (
+            loop.wallTime.rawValue, confirmedCutTime.rawValue
+        )
+        var problems =
+            following.problems
+            + [switchProblem, failoverProblem, unfencing.problem].compactMap { $0 }
+        if let roundFailure, loop.now - roundFailure.since >= Self.failureGracePeriod {
+            problems.append("No new cut can be taken. \(roundFailure.cause)")
+        }
+        report.problems += problems.map { $0.truncated(toBytes: 2_000) }
+        report.warnings += following.warnings.map { $0.truncated(toBytes: 2_000) }
+    }
+
+    /// Returns the planner for this broker's metadata, or nil until that metadata has the coordinator's latest change.
+    private func currentPlanner() -> MirrorPlanner? {
+        let context = manager.context
+        guard context.image.revision(ofMirror: name) ?? -1 >= submittedRevision else { return nil }
+        return context.image.clusterMirror(name).map {
+            MirrorPlanner(
+                $0, in: context.image, settings: settings, clusterID: context.node.clusterID)
+        }
+    }
+
+    private func schedule(after delay: Duration, _ step: @escaping (MirrorCoordinator) -> Void) {
+        loop.scheduleTimer(at: loop.now + delay) { [weak self] in
+            if let self, !isClosed, !manager.context.isClosed { step(self) }
+        }
+    }
+
+    /// Sends a change to the controller. `then` receives the new revision.
+    func submit(_ change: ClusterMirrorChange, then: @escaping (Result<Int64, MirrorError>) -> Void)
+    {
+        guard !isClosed else { return }
+        manager.submit(change) { [self] result in
+            let code = ErrorCode(rawValue: result.code)
+            guard code == .none else {
+                return then(.failure(MirrorError(result.message, code: code)))
+            }
+            submittedRevision = max(submittedRevision, result.revision)
+            then(.success(result.revision))
+        }
+    }
+
+    // MARK: Phases
+
+    private func advance() {
+        guard let planner = currentPlanner() else {
+            return schedule(after: Self.busyInterval) { $0.advance() }
+        }
+        let topics = planner.mirror.topics
+        let stopping = topics.filter { $0.state.phase == .stopping }
+        failoverSince = stopping.isEmpty ? nil : failoverSince ?? loop.now
+        if stopping.isEmpty { failoverProblem = nil }
+        let isBusy = topics.contains {
+            [.logAlignment, .logTruncation, .stopping].contains($0.state.phase)
+        }
+        let next = { [self] in
+            schedule(after: isBusy ? Self.busyInterval : Self.idleInterval) { $0.advance() }
+        }
+        guard isBusy || topics.contains(where: \.state.phase.isCopying) else { return next() }
+        createOffsetsTopicIfNeeded(planner)
+        manager.queryProgress(ClusterMirrorQuery(mirrorName: name)) { [self] progress in
+            if let failoverSince, loop.now - failoverSince >= Self.failureGracePeriod {
+                let group = stopping.lazy.flatMap { planner.unfinishedGroups(of: $0, progress) }
+                    .first
+                failoverProblem = group.map {
+                    "The offsets of group \($0) are not committed yet. Check __consumer_offsets in this cluster."
+                }
+            }
+            guard let change = planner.advance(progress) else { return next() }
+            submit(change) { [self] result in
+                if result.error == nil { logPhases(of: change) }
+                schedule(after: Self.busyInterval) { $0.advance() }
+            }
+        }
+    }
+
+    private func createOffsetsTopicIfNeeded(_ planner: MirrorPlanner) {
+        let image = planner.image
+        guard image.topicID(named: InternalTopics.offsets) == nil,
+            planner.mirror.topics.contains(where: {
+                !image.mirroredGroupOffsets(of: $0.id).groups.isEmpty
+            })
+        else { return }
+        // The next step of the loop repeats a creation that has failed.
+        manager.context.controlPlane?.run { $0.createTopics([InternalTopics.offsets]) { _ in } }
+    }
+
+    func logPhases(of change: ClusterMirrorChange) {
+        for topic in change.topics {
+            guard let state = MirroredTopicState(configValues: [topic.state.base64]),
+                state.phase != .mirroring
+            else { continue }
+            let log = manager.context.node.log
+            if state.failure.isEmpty {
+                log.info(
+                    "mirrorTopicChanged",
+                    ["mirror": name, "topic": topic.name, "state": state.phase.name])
+            } else {
+                log.error(
+                    "mirrorTopicFailed",
+                    ["mirror": name, "topic": topic.name, "cause": state.failure])
+            }
+        }
+    }
+
+    // MARK: Rounds
+
+    private func runRound() {
+        guard let planner = currentPlanner() else {
+            return schedule(after: Self.busyInterval) { $0.runRound() }
+        }
+        let (mirror, start) = (planner.mirror, loop.now)
+        let needsSource = mirror.topics.contains {
+            $0.state.phase.isCopying || $0.state.phase == .logAlignment
+        }
+        if !mirror.topics.contains(where: { $0.state.phase == .switching }) {
+            (switchProblem, fencedSince, quietEnds) = (nil, [:], [:])
+        }
+        let mustUnfence = !planner.topicsToUnfence.isEmpty
+        guard needsSource || mustUnfence || !mirror.definition.includedTopics.isEmpty else {
+            (roundFailure, following) = (nil, Following())
+            reader.follow(nil)
+            return schedule(after: Self.idleInterval) { $0.runRound() }
+        }
+        source.topology(ofCluster: mirror.definition.sourceClusterID) { [self] result in
+            guard let topology = result.value else { return finishRound(from: start, result.error) }
+            guard !isClosed else { return }
+            // A source that keeps rejecting the restoration must not stop the cuts.
+            if mustUnfence, loop.now >= unfencing.retryTime {
+                return unfence(planner) { [self] error in
+                    unfencing = (
+                        error?.description,
+                        loop.now + (error == nil ? .zero : settings.refreshInterval)
+                    )
+                    schedule(after: .zero) { $0.runRound() }
+                }
+            }
+            reader.follow(needsSource ? topology : nil)
+            follow(topology, planner) { [self] result in
+                switch result {
+                case .failure(let error): finishRound(from: start, error)
+                case .success(true): schedule(after: .zero) { $0.runRound() }
+                case .success(false):
+                    takeCut(in: topology, planner) { [self] in finishRound(from: start, $0) }
+                }
+            }
+        }
+    }
+
+    private func finishRound(from start: Instant, _ error: BackupError?) {
+        guard !isClosed else { return }
+        roundFailure = error.map { ($0.description, roundFailure?.since ?? start) }
+        var delay = max(start + settings.cutInterval - loop.now, Self.busyInterval)
+        if let roundFailure {
+            source.changeTopologySource()
+            // The first failures are repeated sooner, because most failures end with a change of a leader.
+            delay = min(
+                delay, max(loop.now - roundFailure.since, Self.busyInterval * 2), .seconds(1))
+            if loop.now - roundFailure.since >= Self.failureGracePeriod {
+                manager.context.node.log.write(
+                    .warn, "mirrorCutFailed", peer: name.text,
+                    ["mirror": name, "cause": roundFailure.cause])
+            }
+        }
+        schedule(after: delay) { $0.runRound() }
+    }
+}

@@ -1,0 +1,94 @@
+internal import BackupCore
+internal import MirrorCore
+internal import Model
+internal import Ports
+
+/// The reader of the source's `__consumer_offsets`, from which a cut takes its group offsets. It stores no batches.
+final class OffsetsReader {
+    private final class Target: CopyTarget {
+        /// The pause after a denial, which keeps the source's audit log small.
+        private static let deniedBackoff = Duration.seconds(60)
+
+        let sourceTopicID: TopicID
+        var copy: PartitionCopy
+        var problem: String?
+        var retryTime = Instant.zero
+        private(set) var isDenied = false
+        private var hasCaughtUp = false
+        private let loop: any EventLoop
+
+        init(_ partition: TopicPartition, topicID: TopicID, loop: any EventLoop, seed: UInt64) {
+            (sourceTopicID, self.loop) = (topicID, loop)
+            copy = PartitionCopy(partition, from: .init(), caughtUpTime: loop.wallTime, seed: seed)
+        }
+
+        func isReady(forSourceEpoch leaderEpoch: LeaderEpoch) -> Bool { true }
+
+        func gapRules(tombstoneRetention: Duration) -> PartitionCopy.GapRules {
+            .init(
+                tombstoneRetention: tombstoneRetention, isInitialCopy: !hasCaughtUp,
+                isLogEmpty: copy.position == .zero)
+        }
+
+        func append(_ append: PartitionCopy.Append) {
+            isDenied = false
+            hasCaughtUp = hasCaughtUp || copy.sourceEnd.map { $0 <= copy.position } == true
+        }
+
+        func sourceDiverged(in epoch: LeaderEpoch, at end: Offset) {
+            copy.receiveDivergence(at: end)
+        }
+
+        func accessDenied() { (isDenied, retryTime) = (true, loop.now + Self.deniedBackoff) }
+    }
+
+    private let fetcher: SourceFetcher
+    private let loop: any EventLoop
+    private let entropy: any RandomSource
+    private var targets: [TopicPartition: Target] = [:]
+
+    init(_ source: MirrorSource, loop: any EventLoop, entropy: any RandomSource) {
+        (fetcher, self.loop, self.entropy) = (SourceFetcher(source), loop, entropy)
+    }
+
+    func close() { fetcher.close() }
+
+    /// True if the source has the topic, and has not denied reading it.
+    var isReading: Bool { !targets.isEmpty && !targets.values.contains(where: \.isDenied) }
+
+    /// Reads the partitions of `__consumer_offsets` in `topology`, or no partition if `topology` is nil. A partition
+    /// whose log has changed at the source is read again from its start.
+    func follow(_ topology: ClusterTopology?) {
+        var current: [TopicPartition: Target] = [:]
+        let partitions =
+            topology?.partitions.filter { $0.key.topic == TopicSelection.offsetsTopic } ?? [:]
+        for (partition, found) in partitions.sorted(by: { $0.key < $1.key }) {
+            if let target = targets[partition], target.copy.failure == nil,
+                target.sourceTopicID == found.topicID,
+                found.leader == .none || found.leaderEpoch >= target.copy.lastEpoch
+            {
+                current[partition] = target
+            } else {
+                current[partition] = Target(
+                    partition, topicID: found.topicID, loop: loop, seed: entropy.next())
+            }
+        }
+        targets = current
+        fetcher.assign(targets.sorted { $0.key < $1.key }.map(\.value))
+    }
+
+    func beginAttempt() { for target in targets.values { target.copy.beginAttempt() } }
+
+    var progress: [TopicPartition: CutAttempt.Progress] { targets.mapValues { .init($0.copy) } }
+
+    func problem(of partition: TopicPartition) -> String? { targets[partition]?.problem }
+
+    /// Returns the committed offsets of a cut.
+    func offsets(of cut: CutAttempt.Cut) -> CutOffsets {
+        var values: [GroupPartition: GroupOffset] = [:]
+        for (partition, runs) in cut.includedOffsetRuns.sorted(by: { $0.key < $1.key }) {
+            values.merge(targets[partition]?.copy.groupOffsets(including: runs) ?? [:]) { $1 }
+        }
+        return CutOffsets(values, isExact: true)
+    }
+}

@@ -1,0 +1,91 @@
+internal import InternalRecords
+internal import LogStorage
+internal import Metadata
+internal import MirrorCore
+internal import Mirroring
+internal import Model
+internal import Ports
+internal import Replicas
+internal import ServerCore
+internal import Telemetry
+
+/// The copies of one mirror for the partitions that one shard leads.
+final class MirrorCopier {
+    private let name: Identifier
+    private let manager: MirrorManager
+    private let fetcher: SourceFetcher
+    private let bytesPerSecond: Int?
+    private var copies: [PartitionKey: ReplicaCopy] = [:]
+    /// The causes for which the logs of some partitions could not be read.
+    private var startFailures: [PartitionKey: String] = [:]
+    /// The warnings of the copies. A warning remains after its copy has ended.
+    private var warnings: [TopicPartition: String] = [:]
+
+    init(_ name: Identifier, _ source: MirrorSource, _ manager: MirrorManager) {
+        (self.name, self.manager) = (name, manager)
+        (fetcher, bytesPerSecond) = (SourceFetcher(source), source.settings.bytesPerSecond)
+    }
+
+    func close() { fetcher.close() }
+
+    /// Starts and ends copies, so that each partition that this shard leads and that needs the source has one copy.
+    func update() {
+        var current: [PartitionKey: ReplicaCopy] = [:]
+        var partitionCount = 0
+        startFailures = [:]
+        for (id, state) in manager.activeTopics
+        where state.mirrorName == name && (state.phase.isCopying || state.phase == .logAlignment) {
+            partitionCount += state.partitions.count
+            for partition in manager.partitions(of: id) where partition.role == .leader {
+                current[partition.key] = copy(of: partition)
+            }
+        }
+        copies = current
+        // Each shard gets the share of the throttle that corresponds to its share of the partitions.
+        fetcher.bytesPerSecond = bytesPerSecond.map {
+            max(1, $0 * copies.count / max(partitionCount, 1))
+        }
+        fetcher.assign(copies.values.sorted { $0.partition.name < $1.partition.name })
+    }
+
+    private func copy(of partition: Partition) -> ReplicaCopy? {
+        let previous = copies[partition.key]
+        if let warning = previous?.copy.warning, warnings[partition.name] != warning,
+            previous?.isAligning == false
+        {
+            warnings[partition.name] = warning
+            manager.context.node.log.warn(
+                "mirrorMissedRecords",
+                ["mirror": name, "partition": partition.name, "cause": warning])
+        }
+        if let previous, previous.partition === partition, previous.isCurrent { return previous }
+        guard let mirror = partition.mirror else { return nil }
+        let topic = mirror.topic
+        let cutTime =
+            topic.isInCut
+            ? manager.context.image.cutTime(ofMirror: name) : Timestamp(topic.cutTimeMs)
+        do throws(LogError) {
+            let copy = try ReplicaCopy(partition, mirror, caughtUpTime: cutTime ?? Timestamp(0))
+            copy.problem = previous?.problem
+            return copy
+        } catch {
+            startFailures[partition.key] = "The end of the log cannot be read: \(error)"
+            return nil
+        }
+    }
+
+    func complete(_ report: inout ClusterMirrorReport, for query: ClusterMirrorQuery) {
+        if let problem = fetcher.problem, !copies.isEmpty {
+            report.problems.append(problem.truncated(toBytes: 2_000))
+        }
+        report.warnings += warnings.sorted { $0.key < $1.key }.map {
+            "Partition \($0.key): \($0.value)"
+        }
+        for index in report.partitions.indices {
+            let key = PartitionKey(
+                TopicID(report.partitions[index].topicID), report.partitions[index].index)
+            if let failure = startFailures[key] { report.partitions[index].problem = failure }
+            copies[key]?.complete(&report.partitions[index], for: query)
+        }
+    }
+}

@@ -1,0 +1,195 @@
+internal import BackupCore
+internal import Bytes
+internal import InternalRecords
+internal import LogStorage
+internal import MirrorCore
+internal import Model
+internal import Ports
+internal import ProducerState
+internal import Records
+internal import Replicas
+internal import Replication
+internal import ServerCore
+
+/// The copy of a source partition into the log that this broker leads, during one leader epoch.
+///
+/// In the phase `logAlignment` the copy appends nothing. It searches for the end of the records that the log shares
+/// with the source, and verifies the last shared batch.
+final class ReplicaCopy: CopyTarget {
+    private static let deniedBackoff = Duration.seconds(2)
+
+    let partition: Partition
+    let sourceTopicID: TopicID
+    let isAligning: Bool
+    var copy: PartitionCopy
+    var problem: String?
+    var retryTime = Instant.zero
+    private let leaderEpoch: LeaderEpoch
+    /// The offset from which `copy` has started.
+    private var start: Offset
+    /// The end of the shared records, once the source has confirmed that end.
+    private var sharedEnd: Offset?
+    /// The log end offset before the latest append. The next fetch waits until this offset is committed, so that the
+    /// followers do not fall behind.
+    private var previousEnd = Offset.zero
+    /// True after a failed append, when the log no longer ends where the copy ends.
+    private var isAbandoned = false
+
+    /// - Parameter caughtUpTime: A time at which the source had no record beyond the mirror's cut.
+    init(_ partition: Partition, _ mirror: PartitionMirrorState, caughtUpTime: Timestamp)
+        throws(LogError)
+    {
+        self.partition = partition
+        leaderEpoch = partition.assigned.leaderEpoch
+        sourceTopicID = TopicID(mirror.topic.sourceTopicID)
+        isAligning = mirror.topic.phase == .logAlignment
+        let logEnd = partition.log.logEndOffset
+        var end = try Self.localEnd(
+            of: partition.log,
+            at: isAligning ? min(logEnd, Offset(mirror.cut.sharedEndOffset)) : logEnd)
+        if !isAligning, let producers = partition.log.producers {
+            end.openRuns = producers.open.compactMap { open in
+                producers.entry(open.producerID).map {
+                    TransactionRun(
+                        of: $0.producerID, epoch: $0.epoch,
+                        offsets: min(open.firstOffset, logEnd)..<logEnd)
+                }
+            }
+            end.maxProducerID =
+                producers.sortedEntries.last {
+                    $0.producerID < BackupState.selfAssignedProducerIDs
+                }?.producerID
+                ?? .none
+        }
+        start = end.offset
+        copy = PartitionCopy(
+            partition.name, from: end, caughtUpTime: caughtUpTime,
+            seed: partition.context.node.world.entropy.next())
+    }
+
+    /// Returns the end of the log's last batch that ends at or below `offset`.
+    private static func localEnd(of log: PartitionLog, at offset: Offset) throws(LogError)
+        -> PartitionCopy.LocalEnd
+    {
+        var end = PartitionCopy.LocalEnd()
+        end.offset = offset
+        guard offset > log.logStartOffset else { return end }
+        var batches = try log.read(
+            from: offset - 1, upTo: log.logEndOffset, maxBytes: 1, minOneBatch: true
+        ).batches
+        guard let header = try batches.next()?.header, header.baseOffset < offset else {
+            return end
+        }
+        guard header.nextOffset == offset else {
+            return try localEnd(of: log, at: header.baseOffset)
+        }
+        end.lastBatch = header
+        return end
+    }
+
+    /// True while this broker leads the partition in the same epoch and the same kind of phase.
+    var isCurrent: Bool {
+        guard !isAbandoned, partition.leader?.leaderEpoch == leaderEpoch,
+            let phase = partition.mirror?.topic.phase
+        else { return false }
+        return isAligning ? phase == .logAlignment : phase.isCopying
+    }
+
+    func isReady(forSourceEpoch sourceEpoch: LeaderEpoch) -> Bool {
+        guard isCurrent, sharedEnd == nil else { return false }
+        guard !isAligning else { return true }
+        if let obstacle = partition.mirrorAppendObstacle {
+            problem = obstacle
+            return false
+        }
+        // Replicas and clients reject a log that has a higher leader epoch than the metadata.
+        guard sourceEpoch < leaderEpoch else {
+            problem = "The leader epoch must first be raised above the source's epoch."
+            return false
+        }
+        return partition.highWatermark >= previousEnd
+    }
+
+    func gapRules(tombstoneRetention: Duration) -> PartitionCopy.GapRules {
+        let (mirror, log) = (partition.mirror, partition.log)
+        return PartitionCopy.GapRules(
+            tombstoneRetention: tombstoneRetention,
+            isInitialCopy: isAligning
+                || mirror?.topic.hasCut == false && mirror?.cut.endOffset == 0,
+            isLogEmpty: log.earliestOffset == log.logEndOffset)
+    }
+
+    func append(_ append: PartitionCopy.Append) {
+        guard !isAligning else {
+            if copy.generation != nil { sharedEnd = start }
+            return
+        }
+        guard !append.batches.isEmpty else { return }
+        guard isCurrent, partition.mirrorAppendObstacle == nil else { return isAbandoned = true }
+        previousEnd = partition.log.logEndOffset
+        do throws(LogError) {
+            for (index, batches) in append.batches.enumerated() {
+                try partition.appendMirrored(
+                    batches, recordCount: index == 0 ? append.recordCount : 0)
+            }
+        } catch {
+            (isAbandoned, problem) = (true, "The batches cannot be appended: \(error)")
+            switch error {
+            case .file, .partialWrite, .closed: partition.storageFailed(error)
+            default: break
+            }
+        }
+    }
+
+    func sourceDiverged(in epoch: LeaderEpoch, at end: Offset) {
+        guard isAligning, start > .zero else { return copy.receiveDivergence(at: end) }
+        // Each round removes at least one batch, and usually a whole leader epoch (KIP-279).
+        let ownEnd = partition.log.endOffset(of: epoch).offset
+        do throws(LogError) {
+            let next = try Self.localEnd(
+                of: partition.log, at: min(end, ownEnd == .none ? end : ownEnd, start - 1))
+            start = next.offset
+            copy = PartitionCopy(
+                partition.name, from: next, caughtUpTime: copy.caughtUpTime, seed: 0)
+        } catch {
+            (isAbandoned, problem) = (true, "The log cannot be read: \(error)")
+        }
+    }
+
+    func accessDenied() {
+        problem = "The source denies READ on the topic. Grant that permission."
+        retryTime = partition.context.loop.now + Self.deniedBackoff
+    }
+
+    /// Adds the progress of the copy to the report of the partition.
+    func complete(_ report: inout ClusterMirrorReport.Partition, for query: ClusterMirrorQuery) {
+        if let cause = copy.failure ?? problem, report.problem.isEmpty || copy.failure != nil {
+            (report.problem, report.isFailed) = (
+                cause.truncated(toBytes: 1_000), copy.failure != nil
+            )
+        }
+        guard isCurrent else { return }
+        guard !isAligning else { return completeAlignment(&report) }
+        if query.beginsAttempt { copy.beginAttempt() }
+        report.sourceEndOffset = copy.sourceEnd?.rawValue ?? -1
+        report.lagMs = max(0, (partition.context.loop.wallTime - copy.caughtUpTime).inMilliseconds)
+        (report.generation, report.maxProducerID) = (
+            copy.generation ?? -1, copy.maxProducerID.rawValue
+        )
+        if query.includesRuns { report.runs = copy.runs.map { .init($0) } }
+    }
+
+    private func completeAlignment(_ report: inout ClusterMirrorReport.Partition) {
+        guard let sharedEnd else { return }
+        if partition.settings.tiering != nil, let remoteLogs = partition.replicaManager.remoteLogs {
+            guard let uploadedEnd = remoteLogs.uploadedEnd(of: partition) else { return }
+            guard uploadedEnd <= sharedEnd else {
+                report.problem =
+                    "Tiered storage has records after offset \(sharedEnd.rawValue), where this log and "
+                    + "the source's log diverge. These records cannot be set aside."
+                return report.isFailed = true
+            }
+        }
+        report.sharedEndOffset = sharedEnd.rawValue
+    }
+}

@@ -1,0 +1,331 @@
+internal import BackupCore
+internal import BackupRuntime
+internal import Bytes
+internal import ClientRuntime
+internal import InternalRecords
+internal import MirrorCore
+internal import Model
+internal import Ports
+internal import WireMessages
+
+/// A partition of the source that a `SourceFetcher` copies, and the destination of its batches.
+protocol CopyTarget: AnyObject {
+    var copy: PartitionCopy { get set }
+    var sourceTopicID: TopicID { get }
+    /// The reason why the latest attempt to fetch made no progress, or nil if that attempt succeeded.
+    var problem: String? { get set }
+    /// The earliest time of the next fetch.
+    var retryTime: Instant { get set }
+
+    /// Returns true if the target can take more batches from the source's leader in `leaderEpoch`.
+    func isReady(forSourceEpoch leaderEpoch: LeaderEpoch) -> Bool
+    func gapRules(tombstoneRetention: Duration) -> PartitionCopy.GapRules
+    /// Called after each successful response.
+    func append(_ append: PartitionCopy.Append)
+    /// Called if the source's log of `epoch` ends at `end`, before the copy ends (KIP-320).
+    func sourceDiverged(in epoch: LeaderEpoch, at end: Offset)
+    /// Called if the source denies READ on the topic.
+    func accessDenied()
+}
+
+/// The driver of a set of `PartitionCopy` state machines. It keeps one Fetch request in flight to each leader of the
+/// source. Confined to one event loop.
+final class SourceFetcher {
+    /// The fetch state of one leader of the source.
+    private final class Leader {
+        /// The leader's partitions. The first partition has priority if the response cannot hold all records.
+        var targets: [any CopyTarget] = []
+        var isFetching = false
+        var overdueTime = Instant.zero
+        var nextFetchTime = Instant.zero
+    }
+
+    private static let responseBytesMax = 3 << 20
+    /// The pause after a response of less than `smallResponseBytes`. The pause lets the source collect batches, so that
+    /// the number of requests does not grow with the number of batches.
+    private static let linger = Duration.milliseconds(25)
+    private static let smallResponseBytes = 256 << 10
+    private static let retryBackoff = Duration.milliseconds(200)
+    private static let overdueInterval = Duration.seconds(1)
+    private static let refreshInterval = Duration.seconds(10)
+    /// Kafka's default of `delete.retention.ms`.
+    private static let defaultTombstoneRetention = Duration.hours(24)
+
+    /// This fetcher's share of the mirror's throttle, or nil for no limit.
+    var bytesPerSecond: Int?
+    /// The reason why the source's metadata could not be read.
+    private(set) var problem: String?
+    private let source: SourceCluster
+    private let clusterID: String
+    private let loop: any EventLoop
+    private var targets: [any CopyTarget] = []
+    private var leaders: [BrokerID: Leader] = [:]
+    private var topology: ClusterTopology?
+    private var tombstoneRetention: [Identifier: Duration] = [:]
+    /// The number of events after which a fetch needs newer metadata and configs: new targets, and new connections.
+    private var invalidationCount = 1
+    /// The value of `invalidationCount` at the start of the latest successful refresh.
+    private var refreshedCount = 0
+    /// The time of the next refresh, or nil while a refresh is in progress.
+    private var refreshTime: Instant? = .zero
+    private var connectionCount = 0
+    private var throttledUntil = Instant.zero
+    private var nextPoll: (time: Instant, timer: TimerID)?
+    private var isClosed = false
+
+    init(_ mirror: MirrorSource) {
+        source = mirror.makeClient(timeout: nil)
+        (clusterID, loop) = (mirror.definition.sourceClusterID, source.admin.loop)
+    }
+
+    /// Replaces the targets, which must be sorted by partition.
+    func assign(_ new: [any CopyTarget]) {
+        guard !new.elementsEqual(targets, by: ===) else { return }
+        let known = Set(targets.map { ObjectIdentifier($0) })
+        targets = new
+        if new.contains(where: { !known.contains(ObjectIdentifier($0)) }) { invalidate() }
+        groupByLeader()
+    }
+
+    func close() {
+        (isClosed, targets, leaders) = (true, [], [:])
+        source.admin.close()
+    }
+
+    // MARK: Metadata
+
+    private func invalidate() {
+        invalidationCount += 1
+        refresh(after: .zero)
+    }
+
+    private func refresh(after delay: Duration) {
+        refreshTime = refreshTime.map { min($0, loop.now + delay) }
+        schedulePoll(at: loop.now + delay)
+    }
+
+    private func refreshNow() {
+        refreshTime = nil
+        source.topology(ofCluster: clusterID) { [self] result in
+            guard let found = result.value else { return finishRefresh(result.error) }
+            _ = noteNewConnections()
+            let count = invalidationCount
+            let names = Set(targets.map(\.copy.partition.topic)).subtracting([
+                TopicSelection.offsetsTopic
+            ])
+            source.configs(of: names.sorted(), keys: ["delete.retention.ms"]) { [self] result in
+                guard let configs = result.value?.configs else {
+                    return finishRefresh(result.error)
+                }
+                (topology, refreshedCount) = (found, count)
+                tombstoneRetention = configs.compactMapValues(\.tombstoneRetention)
+                finishRefresh(nil)
+            }
+        }
+    }
+
+    private func finishRefresh(_ error: BackupError?) {
+        problem = error?.description
+        let isCurrent = refreshedCount == invalidationCount
+        let delay = error != nil ? Self.retryBackoff : isCurrent ? Self.refreshInterval : .zero
+        refreshTime = loop.now + delay
+        groupByLeader()
+        schedulePoll(at: loop.now)
+    }
+
+    /// Assigns each target to its leader. A response from a stale leader, or for a recreated topic, must not be
+    /// mistaken for a loss of records, so such a target is not fetched.
+    private func groupByLeader() {
+        for leader in leaders.values { leader.targets = [] }
+        guard let topology else { return }
+        for target in targets {
+            guard let found = topology.partitions[target.copy.partition],
+                found.topicID == target.sourceTopicID, found.leader != .none
+            else {
+                target.problem = "The partition has no leader in the source."
+                refresh(after: Self.retryBackoff)
+                continue
+            }
+            guard found.leaderEpoch >= target.copy.lastEpoch else {
+                target.problem =
+                    "The source's leader epoch is lower than the epoch of the copied records. The "
+                    + "source may have been restored from an earlier state."
+                refresh(after: Self.retryBackoff)
+                continue
+            }
+            let leader = leaders[found.leader] ?? Leader()
+            leaders[found.leader] = leader
+            leader.targets.append(target)
+        }
+    }
+
+    /// Returns true if the client has opened a connection since the last call. A source broker may then have restarted
+    /// with other records or other configs.
+    private func noteNewConnections() -> Bool {
+        guard source.admin.connectionCount != connectionCount else { return false }
+        connectionCount = source.admin.connectionCount
+        for target in targets { target.copy.requireComparison() }
+        invalidate()
+        return true
+    }
+
+    // MARK: Fetching
+
+    private func schedulePoll(at time: Instant) {
+        guard !isClosed, time < nextPoll?.time ?? .distantFuture else { return }
+        if let nextPoll { loop.cancelTimer(nextPoll.timer) }
+        nextPoll = (time, loop.scheduleTimer(at: time) { [weak self] in self?.poll() })
+    }
+
+    private func poll() {
+        nextPoll = nil
+        guard !isClosed, !targets.isEmpty else { return }
+        _ = noteNewConnections()
+        if let refreshTime {
+            refreshTime <= loop.now ? refreshNow() : schedulePoll(at: refreshTime)
+        }
+        guard refreshedCount == invalidationCount, let topology else { return }
+        for (_, leader) in leaders.sorted(by: { $0.key < $1.key }) where !leader.targets.isEmpty {
+            if leader.isFetching {
+                checkOverdue(leader)
+                continue
+            }
+            let time = max(leader.nextFetchTime, throttledUntil)
+            time <= loop.now ? fetch(from: leader, in: topology) : schedulePoll(at: time)
+        }
+    }
+
+    /// Reads the source's metadata while a response is overdue, because the partitions may have new leaders long before
+    /// the request times out.
+    private func checkOverdue(_ leader: Leader) {
+        if leader.overdueTime <= loop.now {
+            leader.overdueTime = loop.now + Self.overdueInterval
+            refresh(after: .zero)
+        }
+        schedulePoll(at: leader.overdueTime)
+    }
+
+    private func fetch(from leader: Leader, in topology: ClusterTopology) {
+        var fetches: [(target: any CopyTarget, request: BackupSession.Fetch)] = []
+        // The source must not hold a response while a partition waits to be fetched or to be compared.
+        var mayWait = true
+        for target in leader.targets where target.copy.failure == nil {
+            let epoch = topology.partitions[target.copy.partition]?.leaderEpoch ?? LeaderEpoch.none
+            guard target.retryTime <= loop.now else { continue }
+            guard target.isReady(forSourceEpoch: epoch) else {
+                mayWait = false
+                continue
+            }
+            mayWait = mayWait && target.copy.isConfirmed(in: epoch)
+            fetches.append((target, target.copy.nextFetch(leaderEpoch: epoch)))
+        }
+        guard !fetches.isEmpty else {
+            return schedulePoll(at: loop.now + (mayWait ? Self.retryBackoff : .milliseconds(5)))
+        }
+        (leader.isFetching, leader.overdueTime) = (true, loop.now + Self.overdueInterval)
+        schedulePoll(at: leader.overdueTime)
+        let (count, limit) = (invalidationCount, bytesPerSecond.map { max($0 / 4, 1) })
+        source.fetchPartitions(
+            fetches.map(\.request), in: topology,
+            bytesMax: min(limit ?? .max, Self.responseBytesMax),
+            waitsForRecords: mayWait
+        ) { [self] results in
+            guard !isClosed else { return }
+            _ = noteNewConnections()
+            let size = results.values.values.reduce(0) { $0 + ($1.records?.count ?? 0) }
+            if let bytesPerSecond {
+                throttledUntil = max(throttledUntil, loop.now) + .seconds(1) * size / bytesPerSecond
+            }
+            let isValid = count == invalidationCount
+            let outOfRange = isValid ? receive(results, of: fetches, from: leader) : []
+            lookUpLogStarts(of: outOfRange, in: topology) { [self] in
+                leader.isFetching = false
+                leader.nextFetchTime =
+                    loop.now + (size < Self.smallResponseBytes ? Self.linger : .zero)
+                schedulePoll(at: leader.nextFetchTime)
+            }
+        }
+    }
+
+    /// Passes a response to the targets. Returns the targets whose offsets were out of range.
+    private func receive(
+        _ results: SourceCluster.PartitionResults<FetchResponse.PartitionData>,
+        of fetches: [(target: any CopyTarget, request: BackupSession.Fetch)], from leader: Leader
+    ) -> [any CopyTarget] {
+        var outOfRange: [any CopyTarget] = []
+        var lastServed: (any CopyTarget)?
+        let assigned = Set(leader.targets.map { ObjectIdentifier($0) })
+        for (target, request) in fetches where assigned.contains(ObjectIdentifier(target)) {
+            guard let found = results.values[request.partition] else {
+                // A broker that throttles this client omits partitions without an error.
+                if let failure = results.failure { backOff(target, "\(failure)") }
+                continue
+            }
+            switch found.errorCode {
+            case .none where found.divergingEpoch.endOffset >= 0:
+                target.sourceDiverged(
+                    in: LeaderEpoch(found.divergingEpoch.epoch),
+                    at: Offset(found.divergingEpoch.endOffset))
+            case .none:
+                if found.records?.isEmpty == false { lastServed = target }
+                receive(found, of: request, for: target)
+            case .offsetOutOfRange:
+                target.copy.receiveOutOfRange(of: request)
+                outOfRange.append(target)
+            case .topicAuthorizationFailed: target.accessDenied()
+            case let code: backOff(target, "The source has returned \(code).")
+            }
+        }
+        if let index = leader.targets.firstIndex(where: { $0 === lastServed }) {
+            leader.targets = Array(leader.targets[(index + 1)...] + leader.targets[...index])
+        }
+        return outOfRange
+    }
+
+    private func receive(
+        _ found: FetchResponse.PartitionData, of request: BackupSession.Fetch,
+        for target: any CopyTarget
+    ) {
+        let rules = gapRules(of: target)
+        do throws(BackupError) {
+            let append = try target.copy.receive(
+                found.records ?? .empty, highWatermark: Offset(max(found.highWatermark, 0)),
+                of: request,
+                rules: rules, now: loop.wallTime)
+            target.problem = nil
+            target.append(append)
+        } catch {
+            backOff(target, error.description)
+        }
+    }
+
+    private func gapRules(of target: any CopyTarget) -> PartitionCopy.GapRules {
+        target.gapRules(
+            tombstoneRetention: tombstoneRetention[target.copy.partition.topic]
+                ?? Self.defaultTombstoneRetention)
+    }
+
+    private func backOff(_ target: any CopyTarget, _ problem: String) {
+        (target.problem, target.retryTime) = (problem, loop.now + Self.retryBackoff)
+        refresh(after: Self.retryBackoff / 2)
+    }
+
+    private func lookUpLogStarts(
+        of targets: [any CopyTarget], in topology: ClusterTopology, then: @escaping () -> Void
+    ) {
+        source.offsets(.earliest, of: targets.map(\.copy.partition).sorted(), in: topology) {
+            [self] results in
+            for target in targets where !isClosed {
+                if let start = results.values[target.copy.partition] {
+                    let rules = gapRules(of: target)
+                    target.copy.receive(logStart: start, rules: rules)
+                } else {
+                    backOff(
+                        target,
+                        results.failure?.description ?? "The source has no log start offset.")
+                }
+            }
+            then()
+        }
+    }
+}

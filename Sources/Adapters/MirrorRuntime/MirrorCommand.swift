@@ -1,0 +1,350 @@
+internal import BackupCore
+internal import BackupRuntime
+internal import Bytes
+internal import ClientRuntime
+internal import Configuration
+internal import InternalRecords
+internal import Metadata
+internal import MirrorCore
+internal import Mirroring
+internal import Model
+internal import Ports
+internal import ServerCore
+internal import Telemetry
+
+/// The execution of one command on the broker that has received it. The command first makes all checks, and then
+/// submits one atomic change, so a refused command changes nothing.
+final class MirrorCommand {
+    typealias SourceFactory = (ClusterMirrorDefinition, Identifier) throws(MirrorError) ->
+        MirrorSource
+
+    /// A change conflicts with each cut that is stored in the meantime, and is then derived again.
+    private static let conflictBackoff = Duration.milliseconds(20)
+    private static let conflictTimeout = Duration.seconds(10)
+
+    private let command: ClusterMirrorCommand
+    private let manager: MirrorManager
+    private let makeSource: SourceFactory
+    private var completion: ((ClusterMirrorResult) -> Void)?
+    private var result = ClusterMirrorResult()
+    private var client: SourceCluster?
+
+    init(
+        _ command: ClusterMirrorCommand, _ manager: MirrorManager,
+        makeSource: @escaping SourceFactory
+    ) {
+        (self.command, self.manager, self.makeSource) = (command, manager, makeSource)
+    }
+
+    private var context: ShardContext { manager.context }
+    private var name: Identifier { command.mirrorName }
+
+    func run(then: @escaping (ClusterMirrorResult) -> Void) {
+        completion = then
+        attempt { () throws(MirrorError) in
+            switch ClusterMirrorAction(rawValue: command.actionCode) {
+            case .describe: describe(name.isEmpty ? context.image.clusterMirrorNames[...] : [name])
+            case .create: try create()
+            case .alter: try alter()
+            case .delete:
+                submit { [self] () throws(MirrorError) in
+                    ClusterMirrorChange(
+                        mirrorName: name, expectedRevision: try planner().mirror.revision,
+                        isDeletion: true)
+                }
+            case .start: try start()
+            case .switchOver where !command.areProducersStopped: try checkFence()
+            case .pause: changePhases(by: .pause)
+            case .resume: changePhases(by: .resume)
+            case .stop: changePhases(by: .stop)
+            case .switchOver: changePhases(by: .switchOver)
+            case .verifySwitch: try verifySwitch()
+            case nil: throw MirrorError("The action \(command.actionCode) is not supported.")
+            }
+        }
+    }
+
+    /// Runs one step of the command, and refuses the command if the step throws.
+    private func attempt(_ step: () throws(MirrorError) -> Void) {
+        do { try step() } catch { refuse(error) }
+    }
+
+    private func refuse(_ error: MirrorError) {
+        result = ClusterMirrorResult(error.code, error.description.truncated(toBytes: 4_000))
+        finish()
+    }
+
+    private func finish() {
+        client.take()?.admin.close()
+        completion.take()?(result)
+    }
+
+    private func planner(of name: Identifier? = nil) throws(MirrorError) -> MirrorPlanner {
+        let name = name ?? self.name
+        guard let mirror = context.image.clusterMirror(name) else {
+            throw MirrorError(
+                "Mirror \(name) does not exist. List the mirrors with --list.",
+                code: .resourceNotFound)
+        }
+        return MirrorPlanner(
+            mirror, in: context.image, settings: try MirrorSettings(mirror.definition),
+            clusterID: context.node.clusterID)
+    }
+
+    /// Submits the change that `derive` returns for the current metadata, and finishes the command.
+    private func submit(
+        until deadline: Instant? = nil,
+        _ derive: @escaping () throws(MirrorError) -> ClusterMirrorChange
+    ) {
+        let (loop, deadline) = (context.loop, deadline ?? context.loop.now + Self.conflictTimeout)
+        attempt { () throws(MirrorError) in
+            var change = try derive()
+            change.validateOnly = command.isDryRun
+            manager.submit(change) { [self] outcome in
+                let code = ErrorCode(rawValue: outcome.code)
+                if code == .invalidUpdateVersion, loop.now < deadline {
+                    loop.scheduleTimer(at: loop.now + Self.conflictBackoff) { [self] in
+                        submit(until: deadline, derive)
+                    }
+                    return
+                }
+                guard code == .none else { return refuse(MirrorError(outcome.message, code: code)) }
+                result.revision = outcome.revision
+                if !command.isDryRun, let action = ClusterMirrorAction(rawValue: command.actionCode)
+                {
+                    context.node.log.info(
+                        "mirrorChanged",
+                        [
+                            "mirror": name, "action": "\(action)",
+                            "topics": result.selectedTopics.count,
+                        ])
+                }
+                finish()
+            }
+        }
+    }
+
+    // MARK: Describing
+
+    private func describe(_ names: ArraySlice<Identifier>) {
+        guard let name = names.first else { return finish() }
+        manager.queryProgress(ClusterMirrorQuery(mirrorName: name)) { [self] progress in
+            attempt { () throws(MirrorError) in
+                if !self.name.isEmpty || context.image.revision(ofMirror: name) != nil {
+                    let planner = try planner(of: name)
+                    result.revision = planner.mirror.revision
+                    result.mirrors.append(
+                        planner.describe(progress, localTime: context.loop.wallTime))
+                }
+                describe(names.dropFirst())
+            }
+        }
+    }
+
+    // MARK: Definitions
+
+    /// Connects to the source, and calls `step` with the source's topology.
+    private func connect(
+        _ definition: ClusterMirrorDefinition,
+        then step: @escaping (SourceCluster, ClusterTopology) throws(MirrorError) -> Void
+    ) throws(MirrorError) {
+        let source = try makeSource(definition, name)
+        if let problem = source.clientProblem { throw MirrorError(problem, code: .invalidConfig) }
+        if !command.properties.isEmpty {
+            result.warnings += source.warnings.map { $0.truncated(toBytes: 2_000) }
+        }
+        let client = source.makeClient()
+        self.client = client
+        client.topology { [self] found in
+            attempt { () throws(MirrorError) in
+                guard let topology = found.value else {
+                    throw MirrorError(
+                        "The source is unavailable. \(found.error?.description ?? "")")
+                }
+                guard topology.clusterID != context.node.clusterID else {
+                    throw MirrorError(
+                        "The source has this cluster's own ID \(topology.clusterID), and a cluster cannot mirror "
+                            + "itself. Set bootstrap.servers in the mirror's properties to another cluster."
+                    )
+                }
+                guard
+                    definition.sourceClusterID.isEmpty
+                        || definition.sourceClusterID == topology.clusterID
+                else {
+                    throw MirrorError(
+                        "The source's addresses belong to cluster \(topology.clusterID), but mirror \(name) copies "
+                            + "cluster \(definition.sourceClusterID).")
+                }
+                try step(client, topology)
+            }
+        }
+    }
+
+    private var properties: [ClusterMirrorDefinition.Property] {
+        command.properties.map { .init(name: $0.name, value: $0.value) }
+    }
+
+    private func create() throws(MirrorError) {
+        let check = { [self] () throws(MirrorError) in
+            guard context.image.revision(ofMirror: name) != nil else { return }
+            throw MirrorError(
+                "Mirror \(name) already exists. Change its properties with --alter.",
+                code: .duplicateResource)
+        }
+        try check()
+        try connect(ClusterMirrorDefinition(properties: properties)) { [self] _, topology in
+            let definition = ClusterMirrorDefinition(
+                sourceClusterID: topology.clusterID, properties: properties)
+            submit { [self] () throws(MirrorError) in
+                try check()
+                return ClusterMirrorChange(mirrorName: name, definition: definition.encoded())
+            }
+        }
+    }
+
+    private func alter() throws(MirrorError) {
+        let altered = { [self] () throws(MirrorError) -> (ClusterMirrorDefinition, Int64) in
+            let mirror = try planner().mirror
+            var definition = mirror.definition
+            definition.properties = properties
+            return (definition, mirror.revision)
+        }
+        try connect(try altered().0) { [self] _, _ in
+            submit { [self] () throws(MirrorError) in
+                let (definition, revision) = try altered()
+                return ClusterMirrorChange(
+                    mirrorName: name, expectedRevision: revision, definition: definition.encoded())
+            }
+        }
+    }
+
+    // MARK: Topics
+
+    private func start() throws(MirrorError) {
+        let planner = try planner()
+        try connect(planner.mirror.definition) { [self] (client, topology) throws(MirrorError) in
+            let topics = SourceTopic.all(in: topology)
+            let names = try planner.topics(toStartFor: command, among: Array(topics.keys))
+            result.selectedTopics = names
+            if names.isEmpty {
+                result.warnings.append(
+                    "No topic of the source matches yet, or the source denies DESCRIBE on the matching topics."
+                )
+            }
+            let schemas: Identifier = "_schemas"
+            if topics[schemas] != nil, !names.contains(schemas),
+                !planner.settings.selects(topic: schemas)
+            {
+                result.warnings.append(
+                    "The source has a schema registry. To keep the schemas and their IDs, also mirror "
+                        + "the topic \(schemas).")
+            }
+            client.unreadableTopics(among: names, in: topology) { [self] unreadable in
+                if let topic = unreadable.first {
+                    return refuse(
+                        MirrorError(
+                            "The source denies READ on topic \(topic). Grant that permission."))
+                }
+                client.configs(of: names) { [self] found in
+                    if let problem = found.error?.description ?? found.value?.problem {
+                        return refuse(MirrorError(problem))
+                    }
+                    start(
+                        names.compactMap { name in
+                            guard let topic = topics[name], let configs = found.value?.configs[name]
+                            else { return nil }
+                            return MirrorPlanner.Candidate(name, topic, configs)
+                        })
+                }
+            }
+        }
+    }
+
+    private func start(_ candidates: [MirrorPlanner.Candidate]) {
+        let existing = result.selectedTopics.compactMap { context.image.topicID(named: $0)?.uuid }
+        manager.queryProgress(ClusterMirrorQuery(mirrorName: name, otherTopicIDs: existing)) {
+            [self] progress in
+            submit { [self] () throws(MirrorError) in
+                try planner().start(
+                    candidates, for: command, progress: progress,
+                    defaultReplicationFactor: context.brokerSettings.int(
+                        "default.replication.factor"),
+                    now: context.loop.wallTime)
+            }
+        }
+    }
+
+    /// Starts a switch that makes the source's topics read-only if the source permits that.
+    private func checkFence() throws(MirrorError) {
+        let planner = try planner()
+        let names = try planner.topics(selectedBy: command).filter { !$0.state.phase.isDetached }
+            .map(\.name)
+        guard !names.isEmpty else { return changePhases(by: .switchOver) }
+        try connect(planner.mirror.definition) { [self] client, _ in
+            client.fence(names, validateOnly: true) { [self] error in
+                if case .rejected(let code, let message)? = error, code.retryPolicy == .fail {
+                    result.warnings.append(
+                        "The source does not let the mirror make its topics read-only (\(message ?? code.name)). Stop "
+                            + "all producers now. The switch finishes when the topics have been idle for five seconds."
+                    )
+                    return changePhases(by: .switchOver)
+                }
+                if let error { return refuse(MirrorError("The source is unavailable: \(error)")) }
+                client.configs(of: names) { [self] found in
+                    if let problem = found.error?.description ?? found.value?.problem {
+                        return refuse(MirrorError(problem))
+                    }
+                    changePhases(by: .switchOver, fenced: found.value?.configs ?? [:])
+                }
+            }
+        }
+    }
+
+    /// Refuses the command if a source topic has received records after its switch.
+    private func verifySwitch() throws(MirrorError) {
+        let planner = try planner()
+        let topics = try planner.topics(selectedBy: command).filter { $0.state.phase == .stopped }
+        // A source topic that was read-only at the last cut has no later records.
+        let unfenced = topics.filter { $0.state.areProducersStopped || !$0.state.wasSwitched }
+        guard !unfenced.isEmpty else { return finish() }
+        try connect(planner.mirror.definition) { [self] client, topology in
+            let expected = unfenced.flatMap { topic in
+                topic.state.partitions.enumerated().map {
+                    (TopicPartition(topic.name, Int32($0)), $1.endOffset)
+                }
+            }
+            client.offsets(.latest, of: expected.map(\.0), in: topology, replicaID: .max) {
+                [self] ends in
+                if let failure = ends.failure {
+                    return refuse(
+                        MirrorError(
+                            "The topics are writable, but the source cannot be checked. \(failure)")
+                    )
+                }
+                if let (partition, end) = expected.first(where: {
+                    ends.values[$0.0]?.rawValue != $0.1
+                }) {
+                    return refuse(
+                        MirrorError(
+                            "The topics are writable, but the source has records from offset \(end) on in \(partition) "
+                                + "that this cluster lacks. Stop the source's producers, and copy these records."
+                        ))
+                }
+                result.warnings.append(
+                    "The source's topics are still writable. Do not start their producers there.")
+                finish()
+            }
+        }
+    }
+
+    private func changePhases(
+        by action: ClusterMirrorAction, fenced: [Identifier: SourceTopicConfigs] = [:]
+    ) {
+        submit { [self] () throws(MirrorError) in
+            let planner = try planner()
+            let topics = try planner.topics(selectedBy: command)
+            result.selectedTopics = topics.map(\.name)
+            return try planner.change(topics, by: action, for: command, fenced: fenced)
+        }
+    }
+}

@@ -1,0 +1,125 @@
+internal import InternalRecords
+internal import Metadata
+internal import MirrorCore
+internal import Model
+internal import Ports
+internal import ServerCore
+package import ClientRuntime
+package import Mirroring
+package import TextFormats
+
+extension ClusterMirrorBackend {
+    /// Creates the backend that reaches the sources through the client layer, on the event loops of the shards.
+    ///
+    /// - Parameter configure: Applies a mirror's client properties, except `bootstrap.servers`, and returns the
+    ///   warnings about these properties.
+    package init(
+        configure: @escaping @Sendable (inout ClientConfiguration, Properties) throws -> [String]
+    ) {
+        self.init(makeService: { MirrorService($0, configure: configure) })
+    }
+}
+
+/// The copies and, on the first shard, the coordinators of all mirrors on one shard.
+final class MirrorService: ClusterMirrorService {
+    /// The components of one mirror.
+    private struct Worker {
+        let definition: ClusterMirrorDefinition
+        let source: Result<MirrorSource, MirrorError>
+        var copier: MirrorCopier?
+        var coordinator: MirrorCoordinator?
+    }
+
+    /// The largest number of commands that one shard executes at a time.
+    private static let commandsMax = 64
+
+    private let manager: MirrorManager
+    private let configure: MirrorSource.Configure
+    private let runtime: ClientRuntime
+    private var workers: [Identifier: Worker] = [:]
+    private var commandCount = 0
+
+    init(_ manager: MirrorManager, configure: @escaping MirrorSource.Configure) {
+        (self.manager, self.configure) = (manager, configure)
+        let world = manager.context.node.world
+        runtime = ClientRuntime(
+            loop: manager.context.loop, transport: world.transport, entropy: world.entropy,
+            identityProvider: world.identityProvider)
+    }
+
+    private func makeSource(_ definition: ClusterMirrorDefinition, named name: Identifier)
+        throws(MirrorError) -> MirrorSource
+    {
+        try MirrorSource(definition, named: name, runtime: runtime, configure: configure)
+    }
+
+    func stateChanged() {
+        let context = manager.context
+        let names = context.image.clusterMirrorNames
+        for name in Set(workers.keys).subtracting(names).sorted() { removeWorker(of: name) }
+        for name in names {
+            guard var worker = worker(of: name) else { continue }
+            if let source = worker.source.value {
+                if worker.copier == nil, source.clientProblem == nil {
+                    worker.copier = MirrorCopier(name, source, manager)
+                }
+                worker.copier?.update()
+                if context.index != 0 || context.image.coordinator(ofMirror: name) != context.nodeID
+                {
+                    worker.coordinator.take()?.close()
+                } else if worker.coordinator == nil {
+                    worker.coordinator = MirrorCoordinator(name, source, manager)
+                    worker.coordinator?.start(reachesSource: source.clientProblem == nil)
+                }
+            }
+            workers[name] = worker
+        }
+    }
+
+    /// Returns the worker for a mirror's current definition. The copies continue if only the topic patterns have
+    /// changed.
+    private func worker(of name: Identifier) -> Worker? {
+        guard let definition = manager.context.image.definition(ofMirror: name) else { return nil }
+        if let known = workers[name], known.definition == definition { return known }
+        let keepsCopies =
+            workers[name]?.definition.properties == definition.properties
+            && workers[name]?.definition.sourceClusterID == definition.sourceClusterID
+        let copier = keepsCopies ? workers[name]?.copier.take() : nil
+        removeWorker(of: name)
+        let source = Result { () throws(MirrorError) in try makeSource(definition, named: name) }
+        return Worker(definition: definition, source: source, copier: copier)
+    }
+
+    private func removeWorker(of name: Identifier) {
+        let worker = workers.removeValue(forKey: name)
+        worker?.copier?.close()
+        worker?.coordinator?.close()
+    }
+
+    func execute(
+        _ command: ClusterMirrorCommand, completion: @escaping (ClusterMirrorResult) -> Void
+    ) {
+        guard commandCount < Self.commandsMax else {
+            return completion(
+                ClusterMirrorResult(
+                    .requestTimedOut, "The broker has too many mirror commands in progress."))
+        }
+        commandCount += 1
+        MirrorCommand(command, manager, makeSource: makeSource).run { [self] in
+            commandCount -= 1
+            completion($0)
+        }
+    }
+
+    func complete(_ report: inout ClusterMirrorReport, for query: ClusterMirrorQuery) {
+        guard let worker = workers[query.mirrorName] else { return }
+        if let problem = worker.source.value?.clientProblem ?? worker.source.error?.description {
+            report.problems.append(
+                "Broker \(manager.context.nodeID.rawValue): \(problem.truncated(toBytes: 2_000))")
+        }
+        worker.copier?.complete(&report, for: query)
+        worker.coordinator?.complete(&report)
+    }
+
+    func close() { for name in workers.keys.sorted() { removeWorker(of: name) } }
+}

@@ -1,0 +1,150 @@
+package import BackupCore
+package import InternalRecords
+package import Model
+
+/// One attempt of a mirror's coordinator to find a `ConsistentCut` through logs that other brokers copy.
+///
+/// The coordinator creates the attempt from the progress with which the copies begin it, then reads the source's log
+/// start offsets, takes the sweeps, and searches with the later progress of the copies.
+package struct CutAttempt {
+    /// The progress of the copy of one log.
+    package struct Progress {
+        /// See `PartitionCopy.generation`.
+        let generation: Int64?
+        let position: Offset
+        /// The offset below which the destination has committed the copied batches.
+        package let committedEnd: Offset
+        let maxProducerID: Int64
+        let runs: [TransactionRun]
+
+        /// Creates the progress of a log that the coordinator reads without storing it.
+        package init(_ copy: PartitionCopy) {
+            (generation, position, committedEnd) = (copy.generation, copy.position, copy.position)
+            (maxProducerID, runs) = (copy.maxProducerID.rawValue, copy.runs)
+        }
+
+        package init(_ report: ClusterMirrorReport.Partition) {
+            generation = report.generation < 0 ? nil : report.generation
+            (position, committedEnd) = (Offset(report.logEndOffset), Offset(report.highWatermark))
+            maxProducerID = report.maxProducerID
+            runs = report.runs.map { reported in
+                var run = TransactionRun(
+                    of: ProducerID(reported.producerID), epoch: reported.producerEpoch,
+                    offsets: Offset(
+                        reported.firstOffset)..<Offset(
+                            max(reported.firstOffset, reported.endOffset)))
+                run.markerOffset = reported.markerOffset < 0 ? nil : Offset(reported.markerOffset)
+                run.isCommitted = reported.isCommitted
+                return run
+            }
+        }
+    }
+
+    /// A consistent cut that the destination has committed.
+    package struct Cut {
+        package var partitions: [TopicPartition: MirroredTopicState.PartitionCut] = [:]
+        /// The runs of each partition of `__consumer_offsets` that the cut includes.
+        package var includedOffsetRuns: [TopicPartition: [TransactionRun]] = [:]
+        /// The partitions in which a transaction is open at the end of the cut.
+        package var partitionsWithOpenTransactions: Set<TopicPartition> = []
+        package var maxProducerID: Int64 = -1
+    }
+
+    package enum SearchResult {
+        case found(Cut)
+        /// The destination has not committed this partition up to the last sweep yet.
+        case behind(TopicPartition)
+        /// More sweeps are needed to decide whether the cut includes the transaction of this producer.
+        case undecided(TopicPartition, ProducerID)
+        /// The attempt must be abandoned, because the copy of this partition is unverified, has read an offset gap, or
+        /// has moved to another leader, or because the source's high watermark has decreased.
+        case invalid(TopicPartition)
+    }
+
+    /// The partitions in ascending order.
+    package let partitions: [TopicPartition]
+    /// The source's log start offsets, which must be read before the first sweep.
+    package var logStarts: [TopicPartition: Offset] = [:]
+    package private(set) var sweepCount = 0
+    private let initial: [TopicPartition: Progress]
+    private var highWatermarks: [TopicPartition: [Offset]] = [:]
+    private var settled: [Set<ProducerID>] = []
+    private var invalidPartition: TopicPartition?
+
+    package init(_ progress: [TopicPartition: Progress]) {
+        (initial, partitions) = (progress, progress.keys.sorted())
+    }
+
+    /// The first partition whose copy had not been compared with the source's log when the attempt began.
+    package var unverifiedPartition: TopicPartition? {
+        partitions.first { initial[$0]?.generation == nil }
+    }
+
+    /// Receives the source's high watermark of every partition.
+    package mutating func receive(sweep: [TopicPartition: Offset]) {
+        sweepCount += 1
+        for partition in partitions {
+            let lowest = highWatermarks[partition]?.last ?? initial[partition]?.position ?? .zero
+            guard let offset = sweep[partition], offset >= lowest else {
+                invalidPartition = invalidPartition ?? partition
+                continue
+            }
+            highWatermarks[partition, default: []].append(offset)
+        }
+    }
+
+    /// Receives the producers that were settled after the last sweep and before the next sweep.
+    package mutating func receive(settled producers: Set<ProducerID>) { settled.append(producers) }
+
+    /// Searches for a cut. There must have been at least two sweeps.
+    package func search(_ progress: [TopicPartition: Progress]) -> SearchResult {
+        let changed = partitions.first { initial[$0]?.generation != progress[$0]?.generation }
+        if let partition = invalidPartition ?? unverifiedPartition ?? changed {
+            return .invalid(partition)
+        }
+        let behind = partitions.first {
+            progress[$0]?.committedEnd ?? .none < highWatermarks[$0]?.last ?? .zero
+        }
+        if let behind { return .behind(behind) }
+        let logs = partitions.map {
+            ConsistentCut.Log(
+                partition: $0, highWatermarks: highWatermarks[$0] ?? [],
+                runs: progress[$0]?.runs ?? [])
+        }
+        let consistent: ConsistentCut
+        do { consistent = try ConsistentCut(of: logs, settled: settled) } catch {
+            return .undecided(error.partition, error.producerID)
+        }
+        var cut = Cut(maxProducerID: progress.values.map(\.maxProducerID).max() ?? -1)
+        for (index, partition) in partitions.enumerated() {
+            let (end, included) = (consistent.ends[index], consistent.includedRuns(of: index))
+            guard partition.topic != TopicSelection.offsetsTopic else {
+                cut.includedOffsetRuns[partition] = included
+                continue
+            }
+            let open = (progress[partition]?.runs ?? []).filter {
+                $0.offsets.lowerBound < end && $0.markerOffset ?? end >= end
+            }
+            if !open.isEmpty { cut.partitionsWithOpenTransactions.insert(partition) }
+            // The log may already have the commit marker of a transaction that a failover aborts, so the last stable
+            // offset of the log does not protect consumers from that transaction.
+            let firstAborted = open.filter { !included.contains($0) }.map(\.offsets.lowerBound)
+                .min()
+            cut.partitions[partition] = .init(
+                logStartOffset: min(logStarts[partition] ?? .zero, end).rawValue,
+                endOffset: end.rawValue, stableOffset: (firstAborted ?? end).rawValue,
+                committedProducerIDs: open.filter(included.contains).map(\.producerID.rawValue))
+        }
+        return .found(cut)
+    }
+}
+
+extension ClusterMirrorReport.Run {
+    package init(_ run: TransactionRun) {
+        self.init(
+            producerID: run.producerID.rawValue, producerEpoch: run.producerEpoch,
+            firstOffset: run.offsets.lowerBound.rawValue,
+            endOffset: run.offsets.upperBound.rawValue,
+            markerOffset: run.markerOffset?.rawValue ?? -1, isCommitted: run.isCommitted)
+    }
+}

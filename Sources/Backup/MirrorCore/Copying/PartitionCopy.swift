@@ -1,0 +1,257 @@
+package import BackupCore
+package import Bytes
+package import Model
+package import Records
+
+/// The state machine that copies one partition of the source. It receives the source's responses, verifies that they
+/// continue the local log, and returns the batches to append.
+///
+/// A copy belongs to one leadership of the destination's partition, and starts from that leader's log. The caller must
+/// discard the copy if it cannot append the returned batches.
+package struct PartitionCopy {
+    /// The end of the local log, at which a copy starts.
+    package struct LocalEnd {
+        package var offset = Offset.zero
+        /// The batch that ends at `offset`, or nil if the log has no such batch.
+        package var lastBatch: RecordBatchHeader?
+        package var openRuns: [TransactionRun] = []
+        package var maxProducerID = ProducerID.none
+
+        package init() {}
+    }
+
+    /// The facts about the topic that decide whether a gap in the source's offsets is acceptable.
+    package struct GapRules {
+        /// The source topic's `delete.retention.ms`.
+        package var tombstoneRetention: Duration
+        /// True while no failover can depend on the copied records, because the topic has no cut yet.
+        package var isInitialCopy: Bool
+        package var isLogEmpty: Bool
+
+        package init(tombstoneRetention: Duration, isInitialCopy: Bool, isLogEmpty: Bool) {
+            self.tombstoneRetention = tombstoneRetention
+            (self.isInitialCopy, self.isLogEmpty) = (isInitialCopy, isLogEmpty)
+        }
+    }
+
+    /// Batches that the caller must append to the local log.
+    package struct Append {
+        package var batches: [SharedBytes] = []
+        package var recordCount = 0
+    }
+
+    /// The largest number of finished transactions that a copy keeps for one attempt to find a cut.
+    static let runsMax = 20_000
+
+    package let partition: TopicPartition
+    /// The reason why the copy cannot continue without the operator's decision.
+    package private(set) var failure: String?
+    /// The description of records that the copy has missed and has continued without.
+    package private(set) var warning: String?
+    /// The source's high watermark in the latest response.
+    package private(set) var sourceEnd: Offset?
+    /// The latest time at which the source had no record beyond the present end of the copy.
+    package private(set) var caughtUpTime: Timestamp
+    package private(set) var maxProducerID: ProducerID
+    /// The offset of the last fetch, if that fetch failed with OFFSET_OUT_OF_RANGE. The caller must then look up the
+    /// source's log start offset.
+    package private(set) var outOfRangeOffset: Offset?
+    private var tracker: LogTracker
+    private var attemptNumber: Int64
+    /// An earlier high watermark of the source that the copy has not reached yet, and the time of that response.
+    private var milestone: (offset: Offset, time: Timestamp)?
+    /// The state of the copy before it skipped deleted records, until the local log has been moved past these records.
+    private var beforeSkip: LogProgress?
+
+    /// - Parameters:
+    ///   - caughtUpTime: A time at which the source had no record beyond `end`.
+    ///   - seed: A random number, which keeps the generations of different copies apart.
+    package init(
+        _ partition: TopicPartition, from end: LocalEnd, caughtUpTime: Timestamp, seed: UInt64
+    ) {
+        // An empty batch without a producer was appended by an earlier copy, and has no leader epoch of the source.
+        let last = end.lastBatch.flatMap { $0.recordCount > 0 || $0.hasProducerID ? $0 : nil }
+        let progress = LogProgress(
+            position: end.offset, lastEpoch: last?.partitionLeaderEpoch ?? .none,
+            openRuns: end.openRuns)
+        tracker = LogTracker(
+            partition, progress: progress, lastBatch: last?.hasAllRecords == true ? last : nil)
+        (self.partition, self.caughtUpTime) = (partition, caughtUpTime)
+        (maxProducerID, attemptNumber) = (end.maxProducerID, Int64(seed >> 2))
+    }
+
+    package var position: Offset { tracker.progress.position }
+    package var lastEpoch: LeaderEpoch { tracker.progress.lastEpoch }
+
+    // MARK: Cuts
+
+    /// A number that stays the same while the copy's runs are valid for one attempt to find a cut. It is nil while the
+    /// copy has not been compared with the source's log.
+    package var generation: Int64? {
+        tracker.confirmedEpoch == nil || failure != nil || beforeSkip != nil ? nil : attemptNumber
+    }
+
+    /// The open transactions, and the transactions that have ended since `beginAttempt()`.
+    package var runs: [TransactionRun] { tracker.runs }
+
+    package mutating func beginAttempt() {
+        tracker.releaseChanges()
+        tracker.holdChanges()
+        attemptNumber += 1
+    }
+
+    /// Returns the committed offsets of a cut that includes these runs of `__consumer_offsets`.
+    package func groupOffsets(including runs: [TransactionRun]) -> [GroupPartition: GroupOffset] {
+        tracker.groupOffsets(including: runs)
+    }
+
+    // MARK: Fetching
+
+    /// Makes the next fetch compare the last copied batch again, because a source broker may have restarted.
+    package mutating func requireComparison() { tracker.confirmedEpoch = nil }
+
+    /// Returns true if the source's leader in `leaderEpoch` is known to have the last copied batch.
+    package func isConfirmed(in leaderEpoch: LeaderEpoch) -> Bool {
+        tracker.confirmedEpoch == leaderEpoch
+    }
+
+    package func nextFetch(leaderEpoch: LeaderEpoch) -> BackupSession.Fetch {
+        // A source whose log ends before the copy cannot return the last copied batch. A fetch at the end of the copy
+        // then reveals whether that source has lost records, or only has an outdated high watermark.
+        let repeated =
+            position <= sourceEnd ?? position ? tracker.comparisonOffset(in: leaderEpoch) : nil
+        return BackupSession.Fetch(
+            partition: partition, offset: repeated ?? position, lastFetchedEpoch: lastEpoch,
+            leaderEpoch: leaderEpoch)
+    }
+
+    /// Receives a response with a diverging epoch (KIP-320).
+    package mutating func receiveDivergence(at offset: Offset) {
+        failure =
+            "The source's log differs from the copy from offset \(offset.rawValue) on, but the copy "
+            + "ends at offset \(position.rawValue). The source has lost or rewritten records."
+    }
+
+    package mutating func receiveOutOfRange(of fetch: BackupSession.Fetch) {
+        outOfRangeOffset = fetch.offset
+    }
+
+    /// Receives the source's log start offset after OFFSET_OUT_OF_RANGE.
+    package mutating func receive(logStart start: Offset, rules: GapRules) {
+        guard let requested = outOfRangeOffset.take() else { return }
+        guard start > requested else {
+            return failure =
+                "The source's log ends before offset \(requested.rawValue), but the copy ends at offset "
+                + "\(position.rawValue). The source has lost records."
+        }
+        if start > position {
+            let message =
+                "The source deleted the offsets \(position.rawValue) to \(start.rawValue - 1) before "
+                + "they were copied."
+            // Kafka Streams deletes the records of a repartition topic as soon as it has processed them.
+            let isExpected = partition.topic.text.hasSuffix("-repartition")
+            guard rules.isInitialCopy || rules.isLogEmpty || isExpected else {
+                return failure = message
+            }
+            if !isExpected, !rules.isInitialCopy || !rules.isLogEmpty { warning = message }
+            beforeSkip = beforeSkip ?? tracker.progress
+            attemptNumber += 1
+        }
+        _ = tracker.advanceLogStart(to: start)
+    }
+
+    /// Receives the records of a fetch, and returns the batches that continue the local log.
+    ///
+    /// - Throws: An error if a batch is corrupt. The copy is then unchanged, and the fetch can be repeated.
+    package mutating func receive(
+        _ records: SharedBytes, highWatermark: Offset, of fetch: BackupSession.Fetch,
+        rules: GapRules, now: Timestamp
+    ) throws(BackupError) -> Append {
+        sourceEnd = highWatermark
+        var isCompacted = false
+        if let offset = tracker.comparisonOffset(in: fetch.leaderEpoch) {
+            guard offset == fetch.offset else { return Append() }
+            switch try tracker.compare(with: records) {
+            case .equal: break
+            case .unknown: return Append()
+            case .compacted: isCompacted = true
+            case .different:
+                failure =
+                    "The source has another batch than the copy at offset \(offset.rawValue). The "
+                    + "source has lost or rewritten records."
+                return Append()
+            }
+        }
+        let (start, read) = (position, try tracker.read(records))
+        tracker.confirmedEpoch = fetch.leaderEpoch
+        if read.hasGaps || isCompacted { checkGap(at: start, rules: rules, now: now) }
+        if tracker.runs.count > Self.runsMax {
+            tracker.releaseChanges()
+            attemptNumber += 1
+        }
+        var append = Append(recordCount: read.recordCount)
+        if let skipped = beforeSkip, !read.batches.isEmpty || highWatermark == start {
+            append.batches = bridge(from: skipped, to: start, before: read.batches, now: now)
+            beforeSkip = nil
+        }
+        guard failure == nil else { return Append() }
+        if !read.batches.isEmpty { append.batches.append(read.batches) }
+        maxProducerID = max(maxProducerID, read.maxProducerID)
+        updateCaughtUpTime(highWatermark: highWatermark, now: now)
+        return append
+    }
+
+    /// Handles records that compaction has removed. A tombstone or a marker that was written after `caughtUpTime` stays
+    /// in the source's log for `delete.retention.ms`, so a copy that lags by less has missed none.
+    private mutating func checkGap(at offset: Offset, rules: GapRules, now: Timestamp) {
+        // The record that has replaced a removed record may lie beyond the cut of the current attempt.
+        attemptNumber += 1
+        guard !rules.isLogEmpty, now - caughtUpTime >= rules.tombstoneRetention else { return }
+        let message =
+            "The source has compacted records after offset \(offset.rawValue) while the copy lagged "
+            + "by more than delete.retention.ms. The copy may lack tombstones or transaction markers."
+        if rules.isInitialCopy { warning = message } else { failure = message }
+    }
+
+    /// Returns the batches that lead the local log across deleted records, up to the source's log start offset.
+    ///
+    /// The deleted records may have included the markers of open transactions, which would block `read_committed`
+    /// consumers forever. If the source's log is empty, an empty batch gives the local log the source's end offset. The
+    /// next cut moves the log start offset past all of these batches.
+    private mutating func bridge(
+        from old: LogProgress, to start: Offset, before batches: SharedBytes, now: Timestamp
+    ) -> [SharedBytes] {
+        let epoch = max(old.lastEpoch, .zero)
+        var bridge = old.openRuns.enumerated().map { index, run in
+            RecordBatchBuilder.endTransaction(
+                EndTransactionMarker(isCommit: false, coordinatorEpoch: 0),
+                producerID: run.producerID, producerEpoch: run.producerEpoch, timestamp: now,
+                offset: old.position + Int64(index), leaderEpoch: epoch)
+        }
+        let end = old.position + Int64(bridge.count)
+        // The log start offset can lie inside the first batch.
+        let limit =
+            batches.isEmpty
+            ? start : Offset(Int64(bitPattern: batches.integer(at: 0, as: UInt64.self)))
+        if end > min(limit, start) {
+            failure =
+                "The source deleted the records before offset \(start.rawValue) while transactions "
+                + "were open, and the outcome of these transactions is unknown."
+        } else if batches.isEmpty, end < start {
+            bridge.append(
+                RecordBatchBuilder.emptyBatch(at: start - 1, leaderEpoch: epoch, timestamp: now))
+        }
+        return bridge
+    }
+
+    private mutating func updateCaughtUpTime(highWatermark: Offset, now: Timestamp) {
+        if position >= highWatermark {
+            (caughtUpTime, milestone) = (now, nil)
+            return
+        }
+        if let milestone, position >= milestone.offset {
+            (caughtUpTime, self.milestone) = (milestone.time, nil)
+        }
+        milestone = milestone ?? (highWatermark, now)
+    }
+}

@@ -1,0 +1,250 @@
+internal import Bytes
+package import InternalRecords
+package import Metadata
+package import Model
+
+/// The changes that the operator's commands request. Repeating a command changes nothing.
+extension MirrorPlanner {
+    /// What is known about a source topic that the mirror is about to copy.
+    package struct Candidate {
+        let name: Identifier
+        let topic: SourceTopic
+        let configs: SourceTopicConfigs
+
+        package init(_ name: Identifier, _ topic: SourceTopic, _ configs: SourceTopicConfigs) {
+            (self.name, self.topic, self.configs) = (name, topic, configs)
+        }
+    }
+
+    /// Returns the source's topics that a command to start selects. Throws if the command names a missing topic.
+    package func topics(toStartFor command: ClusterMirrorCommand, among names: [Identifier])
+        throws(MirrorError) -> [Identifier]
+    {
+        let included = try NamePatterns(command.topics)
+        let excluded = try NamePatterns(command.excludedTopics)
+        if let name = included.literals.sorted().first(where: { $0.text.hasPrefix("__") }) {
+            throw MirrorError("Topic \(name) is internal, and cannot be mirrored.")
+        }
+        if let name = included.literals.subtracting(names).sorted().first {
+            throw MirrorError("The source has no topic \(name), or denies DESCRIBE on that topic.")
+        }
+        return names.filter {
+            !$0.text.hasPrefix("__") && included.matches($0) && !excluded.matches($0)
+        }.sorted()
+    }
+
+    /// Returns the change that starts to mirror topics, and adds the command's patterns to the mirror.
+    ///
+    /// - Parameters:
+    ///   - progress: The log end offsets of the destination's topics that have the candidates' names.
+    ///   - defaultReplicationFactor: The destination's `default.replication.factor`.
+    package func start(
+        _ candidates: [Candidate], for command: ClusterMirrorCommand, progress: MirrorProgress,
+        defaultReplicationFactor: Int, now: Timestamp
+    ) throws(MirrorError) -> ClusterMirrorChange {
+        var changes: [TopicChange] = []
+        for candidate in candidates {
+            let existing = image.topic(named: candidate.name)
+            let state = existing.flatMap { image.mirroredTopic($0.id) }?.state
+            if let state, state.phase != .stopped {
+                guard state.mirrorName == mirror.name else {
+                    throw MirrorError(
+                        "Topic \(candidate.name) already belongs to mirror \(state.mirrorName).")
+                }
+                continue
+            }
+            try checkCycle(candidate)
+            if let existing {
+                changes.append(try adopt(existing, state, as: candidate, progress, now: now))
+            } else {
+                changes.append(create(candidate, defaultReplicationFactor, now: now))
+            }
+        }
+        var definition = mirror.definition
+        definition.includedTopics += command.topics.filter {
+            !mirror.definition.includedTopics.contains($0)
+        }
+        definition.excludedTopics += command.excludedTopics.filter {
+            !mirror.definition.excludedTopics.contains($0)
+        }
+        _ = try MirrorSettings(definition)
+        var result = change(changes)
+        result.definition = definition.encoded()
+        return result
+    }
+
+    /// Returns the change that creates a topic which the mirror's patterns select and the destination lacks.
+    package func discover(_ candidate: Candidate, defaultReplicationFactor: Int, now: Timestamp)
+        throws(MirrorError) -> ClusterMirrorChange
+    {
+        try checkCycle(candidate)
+        return change([create(candidate, defaultReplicationFactor, now: now)])
+    }
+
+    private func upstreamClusters(of candidate: Candidate) -> [String] {
+        guard let state = candidate.configs.mirrorState, state.phase != .stopped else { return [] }
+        return [state.sourceClusterID] + state.upstreamClusterIDs
+    }
+
+    private func checkCycle(_ candidate: Candidate) throws(MirrorError) {
+        guard upstreamClusters(of: candidate).contains(clusterID) else { return }
+        throw MirrorError(
+            "Mirroring topic \(candidate.name) would form a cycle, because the source mirrors that "
+                + "topic from this cluster. For a failback, first fail over at the source with --stop "
+                + "or --switch.")
+    }
+
+    private func initialState(of candidate: Candidate, now: Timestamp) -> MirroredTopicState {
+        var state = MirroredTopicState(
+            mirrorName: mirror.name, sourceClusterID: mirror.definition.sourceClusterID,
+            sourceTopicID: candidate.topic.id.uuid,
+            upstreamClusterIDs: upstreamClusters(of: candidate), cutTimeMs: now.rawValue,
+            partitions: Array(repeating: .init(), count: candidate.topic.partitionCount))
+        state.phase = .mirroring
+        return state
+    }
+
+    private func create(_ candidate: Candidate, _ defaultReplicationFactor: Int, now: Timestamp)
+        -> TopicChange
+    {
+        let factor =
+            settings.replicationFactor
+            ?? min(
+                max(candidate.topic.replicationFactor, defaultReplicationFactor),
+                image.allBrokers.count)
+        return TopicChange(
+            name: candidate.name, replicationFactor: Int16(clamping: factor),
+            state: initialState(of: candidate, now: now).encoded(),
+            minLeaderEpoch: Self.leaderEpoch(above: candidate.topic),
+            configs: configChanges(of: candidate.name, to: candidate.configs).changes)
+    }
+
+    /// Returns the change that makes an existing topic a mirror. The topic must never have had a record, or the
+    /// source's topic must have failed over from it.
+    private func adopt(
+        _ topic: TopicImage, _ ownState: MirroredTopicState?, as candidate: Candidate,
+        _ progress: MirrorProgress, now: Timestamp
+    ) throws(MirrorError) -> TopicChange {
+        let name = candidate.name
+        let remedy = "To copy the source's topic, first delete \(name) in this cluster."
+        guard topic.partitionCount <= candidate.topic.partitionCount else {
+            throw MirrorError(
+                "Topic \(name) already exists in this cluster with \(topic.partitionCount) partitions, "
+                    + "but has \(candidate.topic.partitionCount) in the source. \(remedy)")
+        }
+        var state = initialState(of: candidate, now: now)
+        if let origin = candidate.configs.mirrorState, origin.phase == .stopped,
+            origin.sourceClusterID == clusterID, origin.sourceTopicID == topic.id.uuid,
+            origin.isWellFormed, origin.failoverEpoch > ownState?.failoverEpoch ?? -1
+        {
+            let unlimited = MirroredTopicState.PartitionCut.unlimited
+            (state.phase, state.cutTimeMs) = (.logAlignment, max(origin.cutTimeMs, 0))
+            for index in state.partitions.indices {
+                let shared = index < origin.partitions.count ? origin.partitions[index] : .init()
+                state.partitions[index] = .init(
+                    endOffset: unlimited, stableOffset: unlimited,
+                    committedProducerIDs: shared.committedProducerIDs,
+                    sharedEndOffset: shared.endOffset)
+            }
+        } else {
+            guard let reports = progress.all(of: topic.id, count: topic.partitionCount) else {
+                throw MirrorError(
+                    "Topic \(name) already exists in this cluster, and not all of its leaders respond.",
+                    code: .leaderNotAvailable)
+            }
+            guard reports.allSatisfy({ $0.logEndOffset == 0 }) else {
+                let cause =
+                    ownState?.sourceTopicID == candidate.topic.id.uuid
+                        || candidate.configs.mirrorState != nil && ownState != nil
+                    ? "has failed over to this cluster, and has newer data than the source"
+                    : "already has other data in this cluster"
+                throw MirrorError("Topic \(name) \(cause). \(remedy)")
+            }
+            state.phase = .logTruncation
+        }
+        // A switch may have made this topic read-only. The other configs follow once the shared records are verified.
+        let unfencing = configChanges(of: name, to: candidate.configs).changes.filter {
+            SourceTopicConfigs.fence[$0.name] != nil
+        }
+        return TopicChange(
+            name: name, topicID: topic.id.uuid, state: state.encoded(),
+            groupOffsets: MirroredGroupOffsets().encoded(),
+            minLeaderEpoch: Self.leaderEpoch(above: candidate.topic), configs: unfencing)
+    }
+
+    // MARK: Commands for mirrored topics
+
+    /// Returns the mirror's topics that a command selects. Throws if a name or all patterns select no topic.
+    package func topics(selectedBy command: ClusterMirrorCommand) throws(MirrorError)
+        -> [MirroredTopic]
+    {
+        let patterns = try NamePatterns(command.topics)
+        let selected = mirror.topics.filter { patterns.matches($0.name) }
+        let missing = patterns.literals.subtracting(selected.map(\.name)).sorted()
+        guard missing.isEmpty, !selected.isEmpty else {
+            let subject = missing.first.map { "no topic \($0)" } ?? "no topic that matches --topics"
+            throw MirrorError(
+                "Mirror \(mirror.name) has \(subject). List its topics with --describe.")
+        }
+        return selected
+    }
+
+    /// Returns the change for a command that pauses, resumes, switches or stops `topics`.
+    ///
+    /// - Parameter fenced: The configs of the source's topics that a switch makes read-only. A switch of any other
+    /// topic
+    ///   waits until the topic's producers have stopped.
+    package func change(
+        _ topics: [MirroredTopic], by action: ClusterMirrorAction,
+        for command: ClusterMirrorCommand,
+        fenced: [Identifier: SourceTopicConfigs] = [:]
+    ) throws(MirrorError) -> ClusterMirrorChange {
+        var changes: [TopicChange] = []
+        let isAllDetached = topics.allSatisfy(\.state.phase.isDetached)
+        for var topic in topics {
+            let phase = topic.state.phase
+            // A pattern may also match topics that have failed over earlier.
+            if phase.isDetached, !isAllDetached { continue }
+            guard let next = Self.phase(after: action, of: topic.state) else {
+                throw MirrorError(
+                    "The command does not apply to topic \(topic.name), which is in the state "
+                        + "\(phase.name). \(topic.state.failure)")
+            }
+            guard next != phase else { continue }
+            if next == .switching {
+                topic.state.areProducersStopped = fenced[topic.name] == nil
+                if topic.state.replacedConfigs.isEmpty {
+                    topic.state.replacedConfigs = fenced[topic.name]?.configsBeforeFence ?? []
+                }
+            }
+            changes.append(change(topic, to: next))
+        }
+        guard action == .stop else { return change(changes) }
+        var result = change(changes, detaching: topics)
+        if result.definition == nil {
+            var definition = mirror.definition
+            definition.includedTopics.removeAll(where: command.topics.contains)
+            result.definition = definition.encoded()
+        }
+        return result
+    }
+
+    /// Returns the phase to which a command moves a topic, or nil if the command is not allowed.
+    static func phase(after action: ClusterMirrorAction, of state: MirroredTopicState)
+        -> MirrorPhase?
+    {
+        let phase = state.phase
+        let isUnaligned = state.partitions.contains {
+            $0.endOffset == MirroredTopicState.PartitionCut.unlimited
+        }
+        switch action {
+        case .pause: return [.mirroring, .paused].contains(phase) ? .paused : nil
+        case .resume where phase == .logAlignment || phase == .logTruncation: return phase
+        case .resume: return phase.isDetached ? nil : isUnaligned ? .logAlignment : .mirroring
+        case .stop: return phase.isDetached ? phase : .stopping
+        case .switchOver where phase.isDetached: return phase
+        case .switchOver: return phase.isCopying || phase == .paused ? .switching : nil
+        case .describe, .create, .alter, .delete, .start, .verifySwitch: return nil
+        }
+    }
+}

@@ -1,0 +1,126 @@
+package import InternalRecords
+internal import Metadata
+package import Model
+internal import TextFormats
+
+extension MirrorPlanner {
+    /// The age at which a cut is reported as a problem, unless the interval between cuts is longer.
+    private static let cutAgeMax = Duration.seconds(10)
+    /// The largest number of problems, and of warnings, in the description of a mirror.
+    private static let messagesMax = 50
+
+    /// Returns the description of the mirror. The description contains no property except `bootstrap.servers`.
+    ///
+    /// - Parameter localTime: The present time. The coordinator has timed the cuts, so its clock takes precedence.
+    package func describe(_ progress: MirrorProgress, localTime: Timestamp)
+        -> ClusterMirrorResult.Mirror
+    {
+        let definition = mirror.definition
+        let coordinator = progress.reports.first { $0.coordinatorTimeMs >= 0 }
+        let now = coordinator.map { Timestamp($0.coordinatorTimeMs) } ?? localTime
+        let cutTime = mirror.cutTime.map {
+            max($0, Timestamp(coordinator?.confirmedCutTimeMs ?? -1))
+        }
+        var result = ClusterMirrorResult.Mirror(
+            name: mirror.name, sourceClusterID: definition.sourceClusterID,
+            bootstrapServers: definition.allProperties["bootstrap.servers"] ?? "",
+            includedTopics: definition.includedTopics, excludedTopics: definition.excludedTopics,
+            coordinatorID: (image.coordinator(ofMirror: mirror.name) ?? .none).rawValue,
+            appliedRevision: progress.reports.map(\.revision).min() ?? -1,
+            isExactlyOnce: mirror.hasExactOffsets,
+            topics: mirror.topics.map {
+                describe($0, progress, cutTime: $0.state.isInCut ? cutTime : nil, now: now)
+            })
+        var problems = progress.reports.flatMap(\.problems)
+        var warnings = progress.reports.flatMap(\.warnings)
+        if let time = cutTime, mirror.topics.contains(where: \.state.isInCut) {
+            result.cutAgeMs = Self.age(of: time, at: now)
+            if now - time > max(Self.cutAgeMax, settings.cutInterval * 3) {
+                problems.append(
+                    "The newest cut is \(result.cutAgeMs / 1_000) seconds old. A failover loses the "
+                        + "later records, and read_committed consumers do not see them.")
+            }
+        }
+        if mirror.cutTime != nil, !mirror.hasExactOffsets {
+            warnings.append(
+                "The mirror cannot read __consumer_offsets, so group offsets can be older than the cut, "
+                    + "and a failover is at-least-once. Grant READ on that topic in the source.")
+        }
+        for (topic, described) in zip(mirror.topics, result.topics) {
+            problems += self.problems(of: topic, described, progress)
+            if let upstream = topic.state.upstreamClusterIDs.first, !topic.state.phase.isDetached {
+                result.isExactlyOnce = false
+                warnings.append(
+                    "The source mirrors topic \(topic.name) from cluster \(upstream), so a cut can "
+                        + "contain a part of a transaction.")
+            }
+        }
+        (result.problems, result.warnings) = (Self.condensed(problems), Self.condensed(warnings))
+        return result
+    }
+
+    private func problems(
+        of topic: MirroredTopic, _ described: ClusterMirrorResult.Topic, _ progress: MirrorProgress
+    ) -> [String] {
+        switch topic.state.phase {
+        case .failed:
+            return [
+                "Topic \(topic.name) has failed, and keeps its records. \(topic.state.failure) Fail "
+                    + "over with --stop, try again with --resume, or delete the topic in this cluster "
+                    + "to copy it again."
+            ]
+        case .stopped, .paused: return []
+        case .logAlignment, .logTruncation, .mirroring, .switching, .stopping:
+            return described.partitions.filter { !$0.problem.isEmpty }.prefix(1).map {
+                "Partition \(topic.name)-\($0.index): \($0.problem)"
+            }
+        }
+    }
+
+    private func describe(
+        _ topic: MirroredTopic, _ progress: MirrorProgress, cutTime: Timestamp?, now: Timestamp
+    )
+        -> ClusterMirrorResult.Topic
+    {
+        let state = topic.state
+        var result = ClusterMirrorResult.Topic(
+            name: topic.name, phaseCode: state.phaseCode, failure: state.failure)
+        if state.hasCut {
+            let time = cutTime ?? mirror.cutTime(of: state)
+            (result.cutTimeMs, result.cutAgeMs) = (time.rawValue, Self.age(of: time, at: now))
+        }
+        for (index, cut) in state.partitions.enumerated() {
+            let leader = image.partition(PartitionKey(topic.id, Int32(index)))?.leader
+            var partition = ClusterMirrorResult.Partition(
+                index: Int32(index), leaderID: (leader ?? .none).rawValue)
+            if cut.endOffset != MirroredTopicState.PartitionCut.unlimited {
+                partition.cutOffset = cut.endOffset
+            }
+            if let report = progress[topic.id, index] {
+                (partition.sourceOffset, partition.lagMs) = (report.sourceEndOffset, report.lagMs)
+                (partition.destinationOffset, partition.problem) = (
+                    report.highWatermark, report.problem
+                )
+                partition.offsetsBeyondCut =
+                    state.phase.isDetached ? 0 : max(0, report.logEndOffset - cut.endOffset)
+            } else if leader == nil {
+                partition.problem = "The partition has no leader in this cluster."
+            }
+            result.partitions.append(partition)
+        }
+        return result
+    }
+
+    private static func age(of time: Timestamp, at now: Timestamp) -> Int64 {
+        max(0, (now - time).inMilliseconds)
+    }
+
+    /// Removes repeated messages, and limits the number and the length of the messages.
+    private static func condensed(_ messages: [String]) -> [String] {
+        var seen: Set<String> = []
+        let unique = messages.filter { seen.insert($0).inserted }
+        let omitted = unique.count - messagesMax
+        return unique.prefix(messagesMax).map { $0.truncated(toBytes: 2_000) }
+            + (omitted > 0 ? ["\(omitted) further messages are omitted."] : [])
+    }
+}

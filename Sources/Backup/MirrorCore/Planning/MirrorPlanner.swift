@@ -1,0 +1,371 @@
+package import BackupCore
+internal import Bytes
+internal import Configuration
+package import InternalRecords
+package import Metadata
+package import Model
+
+/// The decisions that change a mirror. Each method derives a `ClusterMirrorChange` from one metadata image and from
+/// observations of the source or of the destination's leaders. The controller rejects the change if the mirror has
+/// changed since that image.
+package struct MirrorPlanner {
+    typealias TopicChange = ClusterMirrorChange.TopicChange
+
+    /// A destination's leader epoch is raised when it exceeds the source's epoch by less than `epochMarginMin`, and it
+    /// then exceeds the source's epoch by `epochMargin`.
+    static let epochMarginMin: Int64 = 10
+    static let epochMargin: Int64 = 100
+
+    package let image: MetadataImage
+    package let mirror: ClusterMirror
+    package let settings: MirrorSettings
+    /// The ID of the destination cluster.
+    let clusterID: String
+
+    package init(
+        _ mirror: ClusterMirror, in image: MetadataImage, settings: MirrorSettings,
+        clusterID: String
+    ) {
+        (self.mirror, self.image, self.settings, self.clusterID) = (
+            mirror, image, settings, clusterID
+        )
+    }
+
+    /// Returns a change of the mirror's topics. The change also removes the mirror's patterns if it detaches the last
+    /// topic, so that a source that returns after a failover adds no topics.
+    func change(_ topics: [TopicChange], detaching detached: [MirroredTopic] = [])
+        -> ClusterMirrorChange
+    {
+        var change = ClusterMirrorChange(
+            mirrorName: mirror.name, expectedRevision: mirror.revision, topics: topics)
+        let ids = Set(detached.map(\.id))
+        if !ids.isEmpty,
+            mirror.topics.allSatisfy({ $0.state.phase.isDetached || ids.contains($0.id) })
+        {
+            var definition = mirror.definition
+            (definition.includedTopics, definition.excludedTopics) = ([], [])
+            change.definition = definition.encoded()
+        }
+        return change
+    }
+
+    /// Returns the change of a topic to another phase. A topic that no longer copies keeps the time of its last cut.
+    func change(_ topic: MirroredTopic, to phase: MirrorPhase, failure: String = "") -> TopicChange
+    {
+        var state = topic.state
+        if !phase.isCopying {
+            (state.cutTimeMs, state.isInCut) = (mirror.cutTime(of: state).rawValue, false)
+        }
+        (state.phase, state.failure) = (phase, failure.truncated(toBytes: 2_000))
+        return TopicChange(name: topic.name, topicID: topic.id.uuid, state: state.encoded())
+    }
+
+    // MARK: Progress of the destination
+
+    /// Returns the change that moves topics to their next phase once their leaders are ready, or nil if no topic is
+    /// ready. These steps do not need the source.
+    package func advance(_ progress: MirrorProgress) -> ClusterMirrorChange? {
+        let changes = mirror.topics.compactMap { advance($0, progress) }
+        return changes.isEmpty ? nil : change(changes)
+    }
+
+    private func advance(_ topic: MirroredTopic, _ progress: MirrorProgress) -> TopicChange? {
+        var topic = topic
+        let indexes = topic.state.partitions.indices
+        if topic.state.phase.isCopying || topic.state.phase == .logAlignment,
+            let failed = indexes.compactMap({ progress[topic.id, $0] }).first(where: \.isFailed)
+        {
+            return change(
+                topic, to: .failed, failure: "Partition \(failed.index): \(failed.problem)")
+        }
+        guard let reports = progress.all(of: topic.id, count: indexes.count) else { return nil }
+        switch topic.state.phase {
+        case .logAlignment where reports.allSatisfy({ $0.sharedEndOffset >= 0 }):
+            for index in indexes {
+                topic.state.partitions[index].endOffset = reports[index].sharedEndOffset
+                // The shared records can end inside transactions, so they are stable only with the first cut.
+                topic.state.partitions[index].stableOffset = 0
+            }
+            return change(topic, to: .logTruncation)
+        case .logTruncation where reports.allSatisfy(\.isAligned):
+            return change(topic, to: .mirroring)
+        case .stopping
+        where reports.allSatisfy(\.isAligned) && unfinishedGroups(of: topic, progress).isEmpty:
+            return finishFailover(of: topic, reports)
+        case .logAlignment, .logTruncation, .mirroring, .paused, .switching, .stopping, .stopped,
+            .failed:
+            return nil
+        }
+    }
+
+    /// Returns the groups of a topic in the phase `stopping` whose offsets have not been committed yet.
+    package func unfinishedGroups(of topic: MirroredTopic, _ progress: MirrorProgress)
+        -> [Identifier]
+    {
+        let groups = image.mirroredGroupOffsets(of: topic.id).groups.map(\.groupID)
+        guard let count = image.topic(named: TopicSelection.offsetsTopic)?.partitionCount else {
+            return groups
+        }
+        // A broker with an earlier revision may not know that the topic is stopping.
+        let finished = Set(
+            progress.reports.filter { $0.revision >= mirror.revision }
+                .flatMap(\.finishedOffsetsPartitions))
+        return groups.filter {
+            !finished.contains(CoordinatorPartitioner.partition(of: $0, among: count))
+        }
+    }
+
+    /// Makes a topic writable, and records where its records stop being the source's records.
+    private func finishFailover(of topic: MirroredTopic, _ reports: [ClusterMirrorReport.Partition])
+        -> TopicChange
+    {
+        var (topic, failure) = (topic, "")
+        for (index, report) in reports.enumerated() {
+            var cut = topic.state.partitions[index]
+            let end = report.sharedEndOffset
+            guard end >= 0, end < cut.endOffset else { continue }
+            if cut.endOffset != MirroredTopicState.PartitionCut.unlimited {
+                failure =
+                    "Partition \(index) ended at offset \(end), before the cut at offset "
+                    + "\(cut.endOffset). Transactions with records in that range are incomplete."
+            }
+            (cut.endOffset, cut.stableOffset) = (end, min(cut.stableOffset, end))
+            cut.logStartOffset = min(cut.logStartOffset, end)
+            topic.state.partitions[index] = cut
+        }
+        var result = change(topic, to: .stopped, failure: failure)
+        result.groupOffsets = MirroredGroupOffsets().encoded()
+        return result
+    }
+
+    // MARK: Changes of the source
+
+    /// Returns the change that makes the mirrored topics follow the source's topics, partitions and leader epochs, or
+    /// nil if nothing differs. All source brokers must agree on `source` before the change is submitted.
+    ///
+    /// - Parameter configs: The configs of the topics whose configs must be compared.
+    package func follow(
+        _ source: [Identifier: SourceTopic], configs: [Identifier: SourceTopicConfigs]
+    )
+        -> ClusterMirrorChange?
+    {
+        let changes = mirror.topics.compactMap { topic -> TopicChange? in
+            guard topic.state.phase.isCopying || topic.state.phase == .logAlignment else {
+                return nil
+            }
+            guard let found = source[topic.name] else {
+                let cause =
+                    "The source no longer has the topic, or no longer grants DESCRIBE on it."
+                return change(topic, to: .failed, failure: cause)
+            }
+            guard found.id.uuid == topic.state.sourceTopicID,
+                found.partitionCount >= topic.state.partitions.count
+            else {
+                let cause = "The source's topic has been deleted and created again."
+                return change(topic, to: .failed, failure: cause)
+            }
+            return follow(found, configs[topic.name], in: topic)
+        }
+        return changes.isEmpty ? nil : change(changes)
+    }
+
+    private func follow(
+        _ source: SourceTopic, _ configs: SourceTopicConfigs?, in topic: MirroredTopic
+    )
+        -> TopicChange?
+    {
+        var state = topic.state
+        let added = source.partitionCount - state.partitions.count
+        state.partitions += repeatElement(.init(), count: added)
+        var result = TopicChange(name: topic.name, topicID: topic.id.uuid, state: state.encoded())
+        var lowest = Int64.max
+        image.topic(topic.id)?.forEachPartition {
+            lowest = min(lowest, Int64($1.leaderEpoch.rawValue))
+        }
+        if added > 0 || lowest < Int64(source.highestLeaderEpoch.rawValue) + Self.epochMarginMin {
+            result.minLeaderEpoch = Self.leaderEpoch(above: source)
+        }
+        // A failback must not change the topic's retention or compaction before the shared records are verified.
+        if let configs, state.phase.isCopying {
+            result.configs = configChanges(of: topic.name, to: configs).changes
+        }
+        return result.minLeaderEpoch > 0 || !result.configs.isEmpty ? result : nil
+    }
+
+    static func leaderEpoch(above source: SourceTopic) -> Int32 {
+        Int32(clamping: Int64(source.highestLeaderEpoch.rawValue) + epochMargin)
+    }
+
+    /// Returns the changes that give a topic the source's configs, and the names of the configs that Martlet rejects.
+    package func configChanges(of topic: Identifier, to source: SourceTopicConfigs)
+        -> (changes: [ClusterMirrorChange.TopicConfig], rejected: [String])
+    {
+        let present = image.dictionary(of: ConfigResource(.topic, topic))
+        var (changes, rejected): ([ClusterMirrorChange.TopicConfig], [String]) = ([], [])
+        let ignored = source.isFenced ? SourceTopicConfigs.fence : [:]
+        for (name, value) in source.values.sorted(by: { $0.key < $1.key })
+        where ignored[name] == nil && settings.copies(config: name) {
+            do throws(ConfigError) {
+                let isNeeded = source.neededNames.contains(name)
+                let wanted = try isNeeded ? TopicConfiguration.check(name, value) : nil
+                if wanted != present[name] { changes.append(.init(name: name, value: wanted)) }
+            } catch {
+                rejected.append(name)
+            }
+        }
+        return (changes, rejected)
+    }
+
+    /// Returns the ACLs of the source that concern the mirror's topics, its groups, or a transactional ID.
+    package func relevantAcls(among acls: [ClusterMirrorChange.Acl]) -> [ClusterMirrorChange.Acl] {
+        let names = Set(mirror.topics.map(\.name))
+        return acls.filter { acl in
+            let isPrefix = acl.patternType == PatternType.prefixed.rawValue
+            if acl.resourceType == AclResourceType.topic.rawValue {
+                return isPrefix
+                    ? names.contains { $0.text.hasPrefix(acl.resourceName.text) }
+                    : acl.resourceName == "*" || names.contains(acl.resourceName)
+            }
+            if acl.resourceType == AclResourceType.group.rawValue {
+                return isPrefix || acl.resourceName == "*"
+                    || settings.selects(group: acl.resourceName)
+            }
+            return acl.resourceType == AclResourceType.transactionalID.rawValue
+        }
+    }
+
+    /// Returns the change that gives the mirror these ACLs, or nil if the cluster has exactly these ACLs already.
+    package func follow(acls: [ClusterMirrorChange.Acl]) -> ClusterMirrorChange? {
+        let wanted = Set(
+            acls.compactMap {
+                AclBinding(
+                    kind: $0.resourceType, name: $0.resourceName, pattern: $0.patternType,
+                    principal: $0.principal, host: $0.host, operation: $0.operation,
+                    permission: $0.permissionType)
+            })
+        let ownIDs = Set(image.mirroredAclIDs(ofMirror: mirror.name))
+        var (missing, hasObsolete) = (wanted, false)
+        image.forEachAcl { id, rule in
+            missing.remove(rule)
+            hasObsolete = hasObsolete || ownIDs.contains(id) && !wanted.contains(rule)
+        }
+        guard hasObsolete || !missing.isEmpty else { return nil }
+        var result = change([])
+        result.acls = acls
+        return result
+    }
+
+    /// The topics whose switch was cancelled or has failed, and whose source topics may still be read-only.
+    package var topicsToUnfence: [MirroredTopic] {
+        mirror.topics.filter {
+            !$0.state.replacedConfigs.isEmpty && $0.state.phase != .switching
+                && !$0.state.phase.isDetached
+        }
+    }
+
+    /// Returns the change that records that the source's topics have their former configs again.
+    package func finishUnfencing() -> ClusterMirrorChange {
+        change(
+            topicsToUnfence.map { topic in
+                var state = topic.state
+                state.replacedConfigs = []
+                return TopicChange(name: topic.name, topicID: topic.id.uuid, state: state.encoded())
+            })
+    }
+
+    // MARK: Cuts
+
+    /// Returns true if a change from `store` is worth a record in the metadata log. The time of an unchanged cut is
+    /// stored only once a minute, so that an idle mirror does not fill that log.
+    package func isWorthStoring(_ change: ClusterMirrorChange) -> Bool {
+        !change.topics.isEmpty || change.hasExactOffsets != mirror.hasExactOffsets
+            || Timestamp(change.cutTimeMs) - (mirror.cutTime ?? Timestamp(0)) >= .seconds(60)
+    }
+
+    /// Returns the change that stores a cut of `topics`, or nil if the cut lies before the stored cut.
+    ///
+    /// - Parameters:
+    ///   - time: A time before the first sweep.
+    ///   - finishesSwitch: True if the topics in the phase `switching` fail over at this cut.
+    package func store(
+        _ cut: CutAttempt.Cut, of topics: [MirroredTopic], offsets: CutOffsets, time: Timestamp,
+        finishesSwitch: Bool
+    ) -> ClusterMirrorChange? {
+        let groupOffsets = offsets.byTopic(in: cut, settings: settings)
+        let included = Set(topics.map(\.id))
+        var (changes, detached): ([TopicChange], [MirroredTopic]) = ([], [])
+        for topic in topics {
+            var state = topic.state
+            for (index, old) in state.partitions.enumerated() {
+                guard var new = cut.partitions[TopicPartition(topic.name, Int32(index))],
+                    new.endOffset >= old.endOffset
+                else { return nil }
+                new.logStartOffset = max(new.logStartOffset, old.logStartOffset)
+                state.partitions[index] = new
+            }
+            (state.hasCut, state.isInCut) = (true, true)
+            if state.partitions != topic.state.partitions || !topic.state.hasCut {
+                state.maxProducerID = max(state.maxProducerID, cut.maxProducerID)
+            }
+            if finishesSwitch, state.phase == .switching {
+                (state.phase, state.isInCut, state.cutTimeMs) = (.stopping, false, time.rawValue)
+                state.wasSwitched = true
+                detached.append(topic)
+            }
+            let groups = groupOffsets[topic.name] ?? MirroredGroupOffsets()
+            let hasNewGroups = groups != image.mirroredGroupOffsets(of: topic.id)
+            guard state != topic.state || hasNewGroups else { continue }
+            changes.append(
+                TopicChange(
+                    name: topic.name, topicID: topic.id.uuid, state: state.encoded(),
+                    groupOffsets: hasNewGroups ? groups.encoded() : nil))
+        }
+        guard mirror.topics.allSatisfy({ !$0.state.isInCut || included.contains($0.id) }) else {
+            return nil
+        }
+        var result = change(changes, detaching: detached)
+        (result.cutTimeMs, result.hasExactOffsets) = (max(time.rawValue, 0), offsets.isExact)
+        return result
+    }
+}
+
+/// The committed offsets of the source's groups that belong to a cut.
+package struct CutOffsets {
+    let values: [GroupPartition: GroupOffset]
+    /// True if the offsets come from `__consumer_offsets`. Offsets from the group coordinators can be older than the
+    /// cut.
+    let isExact: Bool
+
+    package init(_ values: [GroupPartition: GroupOffset], isExact: Bool) {
+        (self.values, self.isExact) = (values, isExact)
+    }
+
+    /// Returns the offsets of the selected groups for each topic of the cut. No offset exceeds the end of the cut.
+    func byTopic(in cut: CutAttempt.Cut, settings: MirrorSettings) -> [Identifier:
+        MirroredGroupOffsets]
+    {
+        var topics: [Identifier: MirroredGroupOffsets] = [:]
+        var selected: (group: Identifier, isSelected: Bool)?
+        for key in values.keys.filter({ cut.partitions[$0.partition] != nil }).sorted() {
+            if selected?.group != key.group {
+                selected = (key.group, settings.selects(group: key.group))
+            }
+            guard selected?.isSelected == true, let value = values[key],
+                let end = cut.partitions[key.partition]?.endOffset
+            else { continue }
+            let entry = MirroredGroupOffsets.Partition(
+                index: key.partition.partition, offset: min(value.offset.rawValue, end),
+                metadata: value.metadata.truncated(toBytes: Int(Int16.max)))
+            topics[key.partition.topic, default: .init()].add(entry, to: key.group)
+        }
+        return topics
+    }
+}
+
+extension MirroredGroupOffsets {
+    /// Appends an offset. The offsets of one group must be added consecutively.
+    fileprivate mutating func add(_ offset: Partition, to group: Identifier) {
+        if groups.last?.groupID != group { groups.append(Group(groupID: group)) }
+        groups[groups.count - 1].partitions.append(offset)
+    }
+}

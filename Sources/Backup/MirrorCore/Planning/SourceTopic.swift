@@ -1,0 +1,82 @@
+package import BackupCore
+package import InternalRecords
+package import Model
+
+/// A topic of the source, as the source's metadata describes it.
+package struct SourceTopic: Equatable, Sendable {
+    package var id: TopicID
+    package var partitionCount = 0
+    package var replicationFactor: Int
+    package var highestLeaderEpoch = LeaderEpoch.zero
+
+    /// Returns the topics of a topology by name.
+    package static func all(in topology: ClusterTopology) -> [Identifier: SourceTopic] {
+        var topics: [Identifier: SourceTopic] = [:]
+        for (partition, found) in topology.partitions {
+            var topic =
+                topics[partition.topic]
+                ?? SourceTopic(id: found.topicID, replicationFactor: found.replicationFactor)
+            topic.partitionCount += 1
+            topic.highestLeaderEpoch = max(topic.highestLeaderEpoch, found.leaderEpoch)
+            topics[partition.topic] = topic
+        }
+        return topics
+    }
+}
+
+/// The configs of a topic of the source.
+package struct SourceTopicConfigs: Equatable, Sendable {
+    /// The configs that make a source topic read-only for a switch. A transaction marker has 78 bytes and is never
+    /// compressed, so open transactions can still end. Every compressed data batch is larger.
+    package static let fence = ["compression.type": "gzip", "max.message.bytes": "78"]
+
+    /// The effective value of every config that the source knows.
+    package var values: [String: String] = [:]
+    /// The configs that the destination's topic needs as its own configs to behave like the source's topic.
+    package var neededNames: Set<String> = []
+    /// The configs that the source's topic sets itself.
+    package var ownNames: Set<String> = []
+    /// The mirror state of the source's topic, if the source is a Martlet cluster that mirrors or has mirrored it.
+    package var mirrorState: MirroredTopicState?
+
+    package init() {}
+
+    package var isFenced: Bool { Self.fence.allSatisfy { values[$0.key] == $0.value } }
+
+    /// The topic's own values of the configs that the fence replaces.
+    package var configsBeforeFence: [MirroredTopicState.ReplacedConfig] {
+        Self.fence.keys.sorted().map {
+            .init(name: $0, value: ownNames.contains($0) && !isFenced ? values[$0] : nil)
+        }
+    }
+
+    /// The value of `delete.retention.ms`, or nil if the source has not returned it.
+    package var tombstoneRetention: Duration? {
+        values["delete.retention.ms"].flatMap { Int64($0) }.map { .milliseconds(min($0, 1 << 40)) }
+    }
+}
+
+/// The progress of a mirror's partitions, as their current leaders have reported it.
+package struct MirrorProgress {
+    package let reports: [ClusterMirrorReport]
+    private var partitions: [PartitionKey: ClusterMirrorReport.Partition] = [:]
+
+    /// - Parameter leaderEpoch: Returns the current leader epoch of a partition. Reports of other epochs are ignored.
+    package init(_ reports: [ClusterMirrorReport], leaderEpoch: (PartitionKey) -> LeaderEpoch?) {
+        self.reports = reports
+        for partition in reports.lazy.flatMap(\.partitions) {
+            let key = PartitionKey(TopicID(partition.topicID), partition.index)
+            if leaderEpoch(key)?.rawValue == partition.leaderEpoch { partitions[key] = partition }
+        }
+    }
+
+    package subscript(topic: TopicID, index: Int) -> ClusterMirrorReport.Partition? {
+        partitions[PartitionKey(topic, Int32(index))]
+    }
+
+    /// Returns the reports of a topic's partitions in the order of their indexes, or nil if a report is missing.
+    package func all(of topic: TopicID, count: Int) -> [ClusterMirrorReport.Partition]? {
+        let found = (0..<count).compactMap { self[topic, $0] }
+        return found.count == count ? found : nil
+    }
+}

@@ -1,0 +1,154 @@
+internal import BackupCore
+package import InternalRecords
+package import Model
+internal import Patterns
+package import Settings
+package import TextFormats
+
+/// A reason why a command about a mirror is refused. The message is complete, and names the remedy.
+package struct MirrorError: Error, Equatable, Sendable, CustomStringConvertible {
+    package let code: ErrorCode
+    package let description: String
+
+    package init(_ description: String, code: ErrorCode = .invalidRequest) {
+        (self.code, self.description) = (code, description)
+    }
+}
+
+/// A list of regular expressions, each of which must match a whole name.
+package struct NamePatterns {
+    private final class Compiled {
+        let pattern: TopicPattern
+
+        init(_ text: String) throws(PatternError) { pattern = try TopicPattern.compile(text) }
+    }
+
+    /// The largest number of patterns in one list.
+    private static let countMax = 10_000
+
+    /// The patterns that can only be meant as names, which need no regular expression.
+    package private(set) var literals: Set<Identifier> = []
+    private var compiled: [Compiled] = []
+
+    package init() {}
+
+    package init(_ texts: [String]) throws(MirrorError) {
+        guard texts.count <= Self.countMax else {
+            throw MirrorError("A list can have at most \(Self.countMax) patterns.")
+        }
+        for text in texts {
+            if text.allSatisfy({ $0.isLetter || $0.isNumber || "._-".contains($0) }) {
+                literals.insert(Identifier(text))
+                continue
+            }
+            do { compiled.append(try Compiled(text)) } catch {
+                throw MirrorError(
+                    "'\(text.prefix(200))' is not a valid regular expression: \(error.description)")
+            }
+        }
+    }
+
+    package func matches(_ name: Identifier) -> Bool {
+        literals.contains(name) || compiled.contains { $0.pattern.matches(name.text) }
+    }
+}
+
+/// The properties of a mirror that are not client properties, and the mirror's topic patterns.
+package struct MirrorSettings {
+    package static let table: [FieldSetting<Self>] = [
+        .init(
+            \.cutInterval,
+            .milliseconds(
+                "mirror.cut.interval.ms", default: 500, minimum: 50, maximum: 3_600_000,
+                "Time between two cuts.")),
+        .init(
+            \.refreshInterval,
+            .milliseconds(
+                "mirror.metadata.refresh.interval.ms", default: 5_000, minimum: 100,
+                maximum: 3_600_000, "Time between two copies of the topic configs and the ACLs.")),
+        .init(
+            \.bytesPerSecond,
+            .long(
+                "mirror.replication.throttled.rate", in: 1_024...(1 << 40),
+                "Limit of the bytes per second that all brokers together copy.")),
+        .init(
+            \.replicationFactor,
+            .int(
+                "mirror.replication.factor", in: 1...Int(Int16.max),
+                "Replication factor of the topics that the mirror creates.")),
+        .init(
+            \.copiesAcls,
+            .boolean("mirror.acl.enable", default: true, "Whether the mirror copies ACLs.")),
+        .init(
+            \.includedGroupTexts,
+            .list("mirror.groups.include", default: [".*"], "Groups whose offsets are copied.")),
+        .init(
+            \.excludedGroupTexts,
+            .list("mirror.groups.exclude", "Groups whose offsets are not copied.")),
+        .init(
+            \.excludedConfigTexts,
+            .list("mirror.topic.properties.exclude", "Topic configs that are not copied.")),
+    ]
+
+    /// The topic configs that describe the hardware and the policies of a cluster rather than a topic's records.
+    private static let localConfigPrefixes = [
+        "min.insync.replicas", "unclean.leader.election.enable", "flush.",
+        "deletion.protection.enable", "message.format.version", "message.downconversion.enable",
+    ]
+
+    package private(set) var cutInterval = Duration.milliseconds(500)
+    package private(set) var refreshInterval = Duration.seconds(5)
+    package private(set) var bytesPerSecond: Int?
+    package private(set) var replicationFactor: Int?
+    package private(set) var copiesAcls = true
+    private var includedGroupTexts = [".*"]
+    private var excludedGroupTexts: [String] = []
+    private var excludedConfigTexts: [String] = []
+    private var groups = (included: NamePatterns(), excluded: NamePatterns())
+    private var topics = (included: NamePatterns(), excluded: NamePatterns())
+    private var excludedConfigs = NamePatterns()
+
+    package init(_ definition: ClusterMirrorDefinition) throws(MirrorError) {
+        let properties = definition.allProperties
+        do { _ = try SettingsReader(properties).update(&self, by: Self.table) } catch {
+            throw MirrorError(error.description, code: .invalidConfig)
+        }
+        let known = Self.table.map(\.entry.name)
+        if let name = properties.keys.first(where: {
+            $0.hasPrefix("mirror.") && !known.contains($0)
+        }) {
+            let hint = Setting.nearestName(to: name, among: known).map { " Did you mean \($0)?" }
+            throw MirrorError(
+                "A mirror has no property \(name.prefix(200)).\(hint ?? "")", code: .invalidConfig)
+        }
+        groups = (try NamePatterns(includedGroupTexts), try NamePatterns(excludedGroupTexts))
+        topics = (
+            try NamePatterns(definition.includedTopics), try NamePatterns(definition.excludedTopics)
+        )
+        excludedConfigs = try NamePatterns(excludedConfigTexts)
+    }
+
+    /// Returns true if the mirror's patterns select a topic. Internal topics are never selected.
+    package func selects(topic name: Identifier) -> Bool {
+        !name.text.hasPrefix("__") && topics.included.matches(name)
+            && !topics.excluded.matches(name)
+    }
+
+    package func selects(group name: Identifier) -> Bool {
+        groups.included.matches(name) && !groups.excluded.matches(name)
+    }
+
+    /// Returns true if the destination's topics follow the source's value of a topic config.
+    package func copies(config name: String) -> Bool {
+        let record = ConfigRecord(resourceType: 0, resourceName: "", name: name, value: nil)
+        return record.adapted(toReplicationFactor: 1) != nil
+            && !Self.localConfigPrefixes.contains(where: name.hasPrefix)
+            && !excludedConfigs.matches(Identifier(name))
+    }
+}
+
+extension ClusterMirrorDefinition {
+    package var allProperties: Properties {
+        Properties(Dictionary(properties.map { ($0.name, $0.value) }) { $1 })
+    }
+}

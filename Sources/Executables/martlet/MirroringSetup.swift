@@ -1,0 +1,30 @@
+internal import ClientRuntime
+internal import ClientSetup
+internal import MirrorRuntime
+internal import Mirroring
+internal import Settings
+internal import TextFormats
+
+extension ClusterMirrorBackend {
+    /// The backend that applies the client, TLS and SASL properties of each mirror. It creates no client until a mirror
+    /// exists.
+    static var linux: ClusterMirrorBackend {
+        ClusterMirrorBackend(configure: { client, properties in
+            // The broker would send the content of the file to the source, which the author of the mirror chooses.
+            let tokenURL = "sasl.oauthbearer.token.endpoint.url"
+            guard properties[tokenURL]?.lowercased().hasPrefix("file:") != true else {
+                throw ConfigError(
+                    tokenURL, "A mirror cannot read its token from a file of the broker.")
+            }
+            let readElsewhere = [
+                "bootstrap.servers", "security.protocol", "ssl.", "sasl.", "mirror.",
+            ]
+            let known = ClientConfiguration.settings.map(\.entry.name)
+            var warnings = try client.update(from: properties)
+                .filter { !readElsewhere.contains(where: $0.hasPrefix) }
+                .map { Setting.unknownNameWarning($0, among: known) }
+            try client.updateSecurity(from: properties) { warnings.append($0) }
+            return warnings
+        })
+    }
+}

@@ -1,0 +1,155 @@
+internal import Bytes
+package import InternalRecords
+internal import LogStorage
+internal import Metadata
+internal import Model
+internal import Ports
+internal import ProducerState
+internal import Replicas
+internal import Replication
+internal import ServerCore
+internal import Wire
+internal import WireMessages
+
+/// The requests about cluster mirrors that the nodes of the destination send to each other.
+extension MirrorManager {
+    private static let queryTimeout = Duration.seconds(5)
+
+    /// Sends a change to the active controller. `completion` runs on this shard's loop.
+    package func submit(
+        _ change: ClusterMirrorChange, completion: @escaping (ClusterMirrorChangeResult) -> Void
+    ) {
+        let (field, bound) = (change.field(), LoopBound(completion, on: context.loop))
+        context.controlPlane?.run { controlPlane in
+            controlPlane.sendExtension(field) { fields in
+                let result = Self.result(of: fields)
+                bound.post { $0(result) }
+            }
+        }
+    }
+
+    private static func result(of fields: Result<[RawTaggedField], PeerError>)
+        -> ClusterMirrorChangeResult
+    {
+        do {
+            return try ClusterMirrorChangeResult(in: fields.get())
+                ?? ClusterMirrorChangeResult(
+                    code: ErrorCode.policyViolation.rawValue,
+                    message: "The active controller has ignored the change. It must run a version "
+                        + "of Martlet with cluster mirrors, and the brokers need CLUSTER_ACTION.")
+        } catch {
+            return ClusterMirrorChangeResult(
+                code: ErrorCode.notController.rawValue,
+                message: "The active controller cannot be reached: \(error).")
+        }
+    }
+
+    /// Sends a query to all unfenced brokers. The report of a broker that does not respond has no revision, and names
+    /// the cause as its problem.
+    package func queryBrokers(
+        _ query: ClusterMirrorQuery, completion: @escaping ([ClusterMirrorReport]) -> Void
+    ) {
+        let brokers = context.image.allBrokers.filter { !$0.isFenced }.map(\.id)
+        guard !brokers.isEmpty else { return completion([]) }
+        let collector = ResultCollector<ClusterMirrorReport>(
+            count: brokers.count, finish: completion)
+        var request = DescribeClusterRequest()
+        request.unknownTaggedFields = [query.field()]
+        for (index, broker) in brokers.enumerated() {
+            let failed = { (cause: String) in
+                let problem = "Broker \(broker.rawValue) has not reported its progress: \(cause)."
+                collector.record(index, ClusterMirrorReport(problems: [problem]))
+            }
+            if broker == context.nodeID {
+                reportOfBroker(for: query) { collector.record(index, $0) }
+            } else if let channel = channels.channel(to: broker) {
+                channel.send(request, versions: 0...2, timeout: Self.queryTimeout) { result in
+                    do {
+                        let fields = try result.get().unknownTaggedFields
+                        guard let report = try ClusterMirrorReport(in: fields) else {
+                            return failed("it does not support cluster mirrors")
+                        }
+                        collector.record(index, report)
+                    } catch {
+                        failed("\(error)")
+                    }
+                }
+            } else {
+                failed("it has no inter-broker listener")
+            }
+        }
+    }
+
+    /// Combines the reports of all shards of this broker. `completion` runs on this shard's loop.
+    package func reportOfBroker(
+        for query: ClusterMirrorQuery, completion: @escaping (ClusterMirrorReport) -> Void
+    ) {
+        guard !peers.isEmpty else { return completion(ClusterMirrorReport()) }
+        let collector = ResultCollector<ClusterMirrorReport>(count: peers.count) { reports in
+            completion(
+                ClusterMirrorReport(
+                    revision: reports.map(\.revision).min() ?? -1,
+                    coordinatorTimeMs: reports.map(\.coordinatorTimeMs).max() ?? -1,
+                    confirmedCutTimeMs: reports.map(\.confirmedCutTimeMs).max() ?? -1,
+                    problems: reports.flatMap(\.problems), warnings: reports.flatMap(\.warnings),
+                    finishedOffsetsPartitions: reports.flatMap(\.finishedOffsetsPartitions),
+                    partitions: reports.flatMap(\.partitions)))
+        }
+        let bound = LoopBound(collector, on: context.loop)
+        for (index, peer) in peers.enumerated() {
+            peer.post { manager in
+                let report = manager.reportOfShard(for: query)
+                bound.post { $0.record(index, report) }
+            }
+        }
+    }
+
+    private func reportOfShard(for query: ClusterMirrorQuery) -> ClusterMirrorReport {
+        guard !context.isClosed else { return ClusterMirrorReport() }
+        var report = ClusterMirrorReport(
+            revision: context.image.revision(ofMirror: query.mirrorName) ?? -1)
+        let topics = replicaManager.mirroredTopics.filter {
+            $0.value.mirrorName == query.mirrorName
+        }
+        let ids = Set(topics.keys).union(query.otherTopicIDs.map { TopicID($0) })
+        for id in ids.sorted(by: TopicID.isOrdered) {
+            report.partitions += partitions(of: id).compactMap(Self.report)
+            guard let name = context.image.topic(id)?.name else { continue }
+            report.warnings += (offsetWriter.groupsWithMembers[id] ?? []).map {
+                "Group \($0) has members in this cluster, so its position in topic \(name) can "
+                    + "differ from the cut. Stop an exactly-once application before the failover."
+            }
+        }
+        report.finishedOffsetsPartitions = offsetWriter.finishedPartitions(
+            for: topics.filter { $0.value.phase == .stopping }.map(\.key))
+        service?.complete(&report, for: query)
+        return report
+    }
+
+    private static func report(of partition: Partition) -> ClusterMirrorReport.Partition? {
+        guard let leader = partition.leader else { return nil }
+        let log = partition.log
+        var report = ClusterMirrorReport.Partition(
+            topicID: partition.key.topicID.uuid, index: partition.key.partition,
+            leaderEpoch: leader.leaderEpoch.rawValue, logEndOffset: log.logEndOffset.rawValue,
+            highWatermark: leader.highWatermark.rawValue)
+        guard partition.isMirrored, let topic = partition.mirror?.topic else { return report }
+        if !leader.hasEnoughInSync {
+            report.problem =
+                "The ISR has \(leader.inSyncReplicas.count) replicas, but min.insync.replicas is "
+                + "\(leader.effectiveMinInSync). Start the missing brokers."
+        }
+        if topic.phase == .logTruncation {
+            report.isAligned = partition.isLogEqualInISR
+        } else if topic.phase == .stopping {
+            let hasMarkers = !log.lacksProducerState && partition.nextFailoverMarker == nil
+            report.isAligned = hasMarkers && partition.isLogEqualInISR
+            if !hasMarkers, let obstacle = partition.mirrorAppendObstacle {
+                report.problem = obstacle
+            }
+            let lastSourceEpoch = LeaderEpoch(max(topic.failoverEpoch, 1) - 1)
+            report.sharedEndOffset = log.endOffset(of: lastSourceEpoch).offset.rawValue
+        }
+        return report
+    }
+}

@@ -1,0 +1,157 @@
+package import Coordinators
+package import InternalRecords
+package import Metadata
+package import Model
+package import Ports
+package import Replicas
+package import ServerCore
+internal import LogStorage
+
+/// The part of cluster mirroring that needs a client of the source cluster. The server cannot import the client layer,
+/// so the executable and the simulator supply the implementation. Confined to the event loop of one shard.
+package protocol ClusterMirrorService: AnyObject {
+    /// Called after a mirror, a broker or the leader of a mirrored partition has changed.
+    func stateChanged()
+    /// Executes a command that has been authorized. `completion` runs on the shard's loop.
+    func execute(
+        _ command: ClusterMirrorCommand, completion: @escaping (ClusterMirrorResult) -> Void)
+    /// Adds the progress of the copies, and the problems of the mirror's coordinator, to a shard's report.
+    func complete(_ report: inout ClusterMirrorReport, for query: ClusterMirrorQuery)
+    func close()
+}
+
+/// The factory of a broker's `ClusterMirrorService` objects.
+public struct ClusterMirrorBackend: Sendable {
+    let makeService: @Sendable (MirrorManager) -> any ClusterMirrorService
+
+    package init(makeService: @escaping @Sendable (MirrorManager) -> any ClusterMirrorService) {
+        self.makeService = makeService
+    }
+}
+
+/// The component that applies the state of cluster mirrors to the replicas and group coordinators of one shard
+/// (decision 0380).
+///
+/// Each step follows from the metadata image and the logs alone, so a periodic pass repeats the steps until they have
+/// succeeded. No pass runs while the cluster has no mirrored topic.
+package final class MirrorManager {
+    private static let idleInterval = Duration.seconds(1)
+    /// The interval between passes while a topic fails over or fails back.
+    private static let busyInterval = Duration.milliseconds(25)
+
+    package let context: ShardContext
+    package let replicaManager: ReplicaManager
+    /// The managers of all shards by shard index, including this manager. Set before the loops serve requests.
+    package var peers: [LoopBound<MirrorManager>] = []
+    package var backend: ClusterMirrorBackend?
+    let offsetWriter: MirroredOffsetWriter
+    let channels: BrokerChannels
+    /// The service, which is created when the first mirror or command needs it.
+    private(set) var service: (any ClusterMirrorService)?
+    private var nextPass: (time: Instant, timer: TimerID)?
+
+    package init(_ replicaManager: ReplicaManager, _ coordinatorManager: CoordinatorManager) {
+        self.replicaManager = replicaManager
+        context = replicaManager.context
+        offsetWriter = MirroredOffsetWriter(replicaManager, coordinatorManager)
+        channels = BrokerChannels(context, for: "mirror")
+    }
+
+    /// The topics that have not completed a failover, in a deterministic order.
+    package var activeTopics: [(id: TopicID, state: MirroredTopicState)] {
+        replicaManager.mirroredTopics.filter { $0.value.phase != .stopped }
+            .sorted { TopicID.isOrdered($0.key, before: $1.key) }.map { ($0.key, $0.value) }
+    }
+
+    /// Returns this shard's replicas of a topic, in the order of their indexes.
+    package func partitions(of id: TopicID) -> [Partition] {
+        let count = Int32(context.image.topic(id)?.partitionCount ?? 0)
+        return (0..<count).compactMap { replicaManager.partitions[PartitionKey(id, $0)] }
+    }
+
+    /// Passes the changed states of mirrored topics to the replicas. The shard calls this method before it applies the
+    /// partition changes of the same update, because a replica must know the mirror's phase when it is elected.
+    package func metadataChanged(_ delta: MetadataDelta, isReload: Bool) {
+        var resources = delta.configs.elements.filter { $0.kind == .clusterMirror }
+        if isReload {
+            let known = replicaManager.mirroredTopics.keys.sorted(by: TopicID.isOrdered)
+            resources =
+                context.image.clusterMirrorResources + known.map { .init(mirroredTopic: $0) }
+        }
+        for id in resources.compactMap(\.mirroredTopicID) {
+            let state = context.image.mirroredTopic(id)?.state
+            replicaManager.mirroredTopics[id] = state
+            offsetWriter.topicChanged(id)
+            for partition in partitions(of: id) {
+                partition.apply(PartitionMirrorState(state, partition: partition.key.partition))
+            }
+        }
+        for id in delta.brokers.elements { channels.brokerChanged(id) }
+        if !resources.isEmpty || service != nil && !delta.brokers.isEmpty { schedulePass() }
+    }
+
+    /// Called after this broker has gained or lost the leadership of a partition.
+    package func leadershipChanged(of partition: Partition) {
+        if partition.isMirrored { schedulePass() }
+    }
+
+    /// Executes a command that has been authorized. `completion` runs on this shard's loop.
+    package func execute(
+        _ command: ClusterMirrorCommand, completion: @escaping (ClusterMirrorResult) -> Void
+    ) {
+        // A cluster without mirrors answers the queries of monitoring tools without any further work.
+        if command.actionCode == ClusterMirrorAction.describe.rawValue, command.mirrorName.isEmpty,
+            context.image.clusterMirrorNames.isEmpty
+        {
+            return completion(ClusterMirrorResult())
+        }
+        guard let service = startService() else {
+            return completion(
+                ClusterMirrorResult(.unsupportedVersion, "This broker cannot run cluster mirrors."))
+        }
+        service.execute(command, completion: completion)
+    }
+
+    /// Stops all work, and breaks the reference cycles.
+    package func close() {
+        (backend, peers) = (nil, [])
+        service.take()?.close()
+        if let pass = nextPass.take() { context.loop.cancelTimer(pass.timer) }
+    }
+
+    private func startService() -> (any ClusterMirrorService)? {
+        if service == nil { service = backend?.makeService(self) }
+        return service
+    }
+
+    private func schedulePass(after delay: Duration = .zero) {
+        let time = context.loop.now + delay
+        guard time < nextPass?.time ?? .distantFuture else { return }
+        if let nextPass { context.loop.cancelTimer(nextPass.timer) }
+        nextPass = (time, context.loop.scheduleTimer(at: time) { [weak self] in self?.runPass() })
+    }
+
+    private func runPass() {
+        nextPass = nil
+        guard !context.isClosed else { return close() }
+        let topics = activeTopics
+        var isBusy = false
+        for (id, state) in topics {
+            let isAligning = state.phase == .stopping || state.phase == .logTruncation
+            isBusy = isBusy || isAligning
+            for partition in partitions(of: id) {
+                if isAligning { partition.truncateToCutAndLead() }
+                guard partition.role == .leader, let mirror = partition.mirror else { continue }
+                let start = Offset(mirror.cut.logStartOffset)
+                if start > partition.log.earliestOffset, !context.isDeletionHeld {
+                    partition.expireRecords(below: start)
+                }
+                if state.phase == .stopping { partition.appendFailoverMarkers() }
+            }
+        }
+        offsetWriter.write(topics)
+        (topics.isEmpty && context.image.clusterMirrorNames.isEmpty ? service : startService())?
+            .stateChanged()
+        if !topics.isEmpty { schedulePass(after: isBusy ? Self.busyInterval : Self.idleInterval) }
+    }
+}

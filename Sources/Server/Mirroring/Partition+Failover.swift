@@ -1,0 +1,49 @@
+internal import Bytes
+internal import InternalRecords
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import ProducerState
+internal import Records
+internal import Replicas
+internal import Replication
+internal import ServerCore
+
+/// The transaction markers that a leader appends in a failover, after its log has been truncated to the cut.
+extension Partition {
+    /// The next marker that the failover needs, or nil if the log has all markers.
+    ///
+    /// The failover first ends each open transaction. If the log has a producer ID that this cluster may have assigned
+    /// to one of its own producers, a last marker resets the producer state. The batches of such a producer could
+    /// otherwise be fenced, or be mistaken for duplicates.
+    var nextFailoverMarker: (producer: ProducerID, epoch: Int16, marker: EndTransactionMarker)? {
+        guard let mirror, let producers = log.producers else { return nil }
+        if let open = producers.open.first, let entry = producers.entry(open.producerID) {
+            let marker = EndTransactionMarker(
+                isCommit: mirror.cut.committedProducerIDs.contains(open.producerID.rawValue),
+                coordinatorEpoch: max(entry.coordinatorEpoch, 0))
+            return (entry.producerID, entry.epoch, marker)
+        }
+        guard let lowest = producers.sortedEntries.first?.producerID,
+            lowest.rawValue < mirror.topic.firstUnassignedProducerID
+        else { return nil }
+        let marker = EndTransactionMarker(isCommit: false, coordinatorEpoch: 0)
+        return (ProducerStateTable.resetProducerID, 0, marker)
+    }
+
+    /// Appends the missing markers of the failover. A later call continues if the log cannot be written at present.
+    func appendFailoverMarkers() {
+        while let epoch = leader?.leaderEpoch, !log.lacksProducerState,
+            let next = nextFailoverMarker, mirrorAppendObstacle == nil
+        {
+            let bytes = RecordBatchBuilder.endTransaction(
+                next.marker, producerID: next.producer, producerEpoch: next.epoch,
+                timestamp: context.loop.wallTime, offset: log.logEndOffset, leaderEpoch: epoch)
+            do throws(LogError) {
+                try appendMirrored(bytes, recordCount: 1)
+            } catch {
+                return storageFailed(error)
+            }
+        }
+    }
+}

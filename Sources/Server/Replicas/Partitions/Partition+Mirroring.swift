@@ -1,0 +1,141 @@
+package import Bytes
+package import InternalRecords
+internal import LogManager
+package import LogStorage
+package import Model
+internal import Ports
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+/// The state of a cluster mirror that applies to one partition (decision 0380).
+package final class PartitionMirrorState {
+    package let topic: MirroredTopicState
+    package let cut: MirroredTopicState.PartitionCut
+
+    /// Returns nil for a partition that was added after the topic's failover.
+    package init?(_ topic: MirroredTopicState?, partition: Int32) {
+        guard let topic, partition < topic.partitions.count else { return nil }
+        (self.topic, cut) = (topic, topic.partitions[Int(partition)])
+    }
+}
+
+/// The rules for a replica of a mirrored topic. The module `Mirroring` drives these operations.
+extension Partition {
+    /// True if clients cannot write to the partition, because it is a copy of another cluster's partition.
+    package var isMirrored: Bool { mirror.map { $0.topic.phase != .stopped } ?? false }
+
+    /// True if the log has only the source's leader epochs. A leader then does not add its own epoch to the log.
+    var keepsSourceEpochs: Bool { mirror.map { !$0.topic.phase.isDetached } ?? false }
+
+    /// True if the log has not reached the leader epoch of its topic's failover. The log may then still have records
+    /// that the failover removes.
+    private var precedesFailover: Bool {
+        mirror.map { (log.latestEpoch ?? .none).rawValue < $0.topic.failoverEpoch } ?? false
+    }
+
+    /// The limit for `read_committed` consumers, compaction and uploads. In a mirrored topic, it excludes every record
+    /// that a failover removes or aborts.
+    package var lastStableOffset: Offset {
+        let stable = log.lastStableOffset(highWatermark: highWatermark)
+        guard let mirror, isMirrored || precedesFailover else { return stable }
+        return min(stable, max(Offset(mirror.cut.stableOffset), log.earliestOffset))
+    }
+
+    /// True if the replica must remove the records beyond the mirror's cut before it can lead.
+    package var hasRecordsBeyondCut: Bool {
+        guard let mirror, log.logEndOffset.rawValue > mirror.cut.endOffset else { return false }
+        return mirror.topic.phase == .logTruncation
+            || mirror.topic.phase == .stopping && precedesFailover
+    }
+
+    /// Returns the largest leader epoch of the log at or below `epoch`, and the end offset of that epoch. A mirrored
+    /// log lacks the leader's own epoch, so every epoch after the log's last epoch ends at the log end offset.
+    package func endOffset(of epoch: LeaderEpoch) -> OffsetAndEpoch {
+        guard keepsSourceEpochs, epoch > log.latestEpoch ?? .none else {
+            return log.endOffset(of: epoch)
+        }
+        return OffsetAndEpoch(offset: log.logEndOffset, epoch: log.latestEpoch ?? epoch)
+    }
+
+    /// Applies a new state of the mirror, and wakes the consumers that wait for the next cut.
+    package func apply(_ mirror: PartitionMirrorState?) {
+        self.mirror = mirror
+        fetchWatches.recordChange()
+        fetchWatches.fireForHighWatermark()
+        for sharePartition in sharePartitions { sharePartition.logAdvanced() }
+    }
+
+    /// Returns the result of a write to a mirrored topic, or nil if the write may proceed.
+    func mirrorOutcome(of part: PartitionProduceRequest) -> AppendOutcome? {
+        guard let topic = mirror?.topic, topic.phase != .stopped else { return nil }
+        guard part.end != nil else {
+            let message =
+                "Topic \(name.topic) is a read-only copy in mirror \(topic.mirrorName). Write to the "
+                + "source cluster, or fail over with martlet cluster-mirrors --stop."
+            return .rejected(.failure(.policyViolation, message))
+        }
+        // The transactions of this cluster's coordinators have no records in a mirrored log, so their markers are
+        // dropped. During a failover the coordinator retries, because another replica may already accept records.
+        return topic.phase == .stopping
+            ? .rejected(.failure(.notLeaderOrFollower))
+            : .appended(ProducePartitionResult(), requiredOffset: .zero)
+    }
+
+    /// The reason why the leader cannot append batches of the mirror at present, or nil if the leader can append.
+    package var mirrorAppendObstacle: String? {
+        // A failover appends only transaction markers, which may use the disk reserve.
+        guard hasSpaceAsLeader(isTransactionMarker: mirror?.topic.phase == .stopping) else {
+            return "The log directory \(directory.path) is full."
+        }
+        if areAppendsBlocked { return "The log is being truncated or moved." }
+        return replicaManager.descriptors.mayOpenFiles()
+            ? nil : "The broker has too many open files."
+    }
+
+    /// Appends batches as the leader, without changing their offsets and leader epochs.
+    package func appendMirrored(_ batches: SharedBytes, recordCount: Int) throws(LogError) {
+        // If the disk fills up, only the first of several segments may have been written.
+        defer { appendedAsLeader(bytes: batches.count, records: recordCount) }
+        _ = try log.append(replicated: batches, now: context.loop.wallTime)
+    }
+
+    /// True if enough replicas are in sync, and each of them durably has exactly this leader's log.
+    package var isLogEqualInISR: Bool {
+        guard let leader, leader.hasEnoughInSync, leader.highWatermark == log.logEndOffset,
+            !hasUnsyncedTruncation
+        else { return false }
+        return leader.replicas.allSatisfy {
+            $0 == leader.id || !leader.mayBeElected($0)
+                || leader.acknowledgedEnd(of: $0) == log.logEndOffset
+        }
+    }
+
+    /// Returns the offset to which a mirrored log is truncated if its records from `offset` on must be removed. The
+    /// whole log is removed if compaction has passed `offset`, because a removed record may have replaced an earlier
+    /// record.
+    func truncationTarget(removingFrom offset: Offset) -> Offset {
+        mirror != nil && log.cleanedUpTo > offset ? min(offset, log.logStartOffset) : offset
+    }
+
+    /// Takes the next step of an elected replica that has not become the leader because of the mirror's cut: sets the
+    /// records beyond the cut aside, or starts to lead.
+    package func truncateToCutAndLead() {
+        guard role == .idle, assigned.leader == context.nodeID, !isOffline, !isWaitingToLead,
+            !isSettingAside, !isSwappingLog, let mirror
+        else { return }
+        guard hasRecordsBeyondCut else { return becomeLeader(assigned, isFromResponse: false) }
+        let target = truncationTarget(removingFrom: Offset(mirror.cut.endOffset))
+        let removal = Removal(reason: .truncation, impact: .committed, offset: target)
+        do throws(LogError) {
+            try setAside(removal) { [self] destination throws(LogError) in
+                try log.truncate(
+                    to: target, now: context.loop.wallTime, movingSegmentsTo: destination)
+                roleState = .idle(highWatermark: min(highWatermark, log.logEndOffset))
+                logTruncated()
+            }
+        } catch {
+            storageFailed(error)
+        }
+    }
+}

@@ -1,0 +1,236 @@
+import BackupCore
+import Controller
+import InternalRecords
+import Metadata
+import MirrorCore
+import Model
+import TestSupport
+import Testing
+
+/// Tests of the planner together with the controller that applies its changes.
+struct MirrorPlannerTests {
+    private func refusal(_ body: () throws -> Void) -> String {
+        do { try body() } catch { return (error as? ControllerError)?.message ?? "\(error)" }
+        return ""
+    }
+
+    private func started(_ properties: [String: String] = [:]) throws -> MirrorFixture {
+        var fixture = try MirrorFixture(properties)
+        try fixture.start()
+        return fixture
+    }
+
+    private func withLocalTopic() throws -> MirrorFixture {
+        var fixture = try MirrorFixture()
+        let result = fixture.controller.createTopics(
+            [NewTopic(name: "orders", partitions: 1)], validateOnly: false)
+        try fixture.apply(result)
+        return fixture
+    }
+
+    /// Returns the configs of a source topic that is or was a mirror of this cluster's topic.
+    private func mirrorOfLocalTopic(_ fixture: MirrorFixture, phase: MirrorPhase)
+        -> SourceTopicConfigs
+    {
+        var configs = SourceTopicConfigs()
+        configs.mirrorState = MirroredTopicState(
+            phaseCode: phase.rawValue, sourceClusterID: "destination",
+            sourceTopicID: fixture.image.topicID(named: "orders")?.uuid ?? .zero,
+            failoverEpoch: 1_100,
+            partitions: [.init(endOffset: 40)])
+        return configs
+    }
+
+    @Test func `the leader epoch stays above the source's epoch, also in new partitions`() throws {
+        var fixture = try started()
+        #expect(fixture.leaderEpoch == 107)
+        #expect(try fixture.planner().follow(MirrorFixture.source(epoch: 97), configs: [:]) == nil)
+        try fixture.submit(
+            fixture.planner().follow(MirrorFixture.source(partitions: 2, epoch: 98), configs: [:]))
+        let added = fixture.image.partition(TopicPartition("orders", 1))
+        #expect(fixture.leaderEpoch == 198 && added?.leaderEpoch == 198)
+    }
+
+    @Test func `a cut that was derived before the failover began is rejected`() throws {
+        var fixture = try started()
+        try fixture.submit(fixture.cut(at: 10))
+        let late = try fixture.cut(at: 20)
+        try fixture.run(.stop)
+        #expect(refusal { try fixture.submit(late) }.contains("Another change"))
+        #expect(try fixture.topic().state.partitions[0].endOffset == 10)
+    }
+
+    @Test func `a cut never moves backward, and an unchanged cut is stored once a minute`() throws {
+        var fixture = try started()
+        try fixture.submit(fixture.cut(at: 10))
+        #expect(try fixture.cut(at: 9) == nil)
+        let stored = try [Timestamp(60_000), 60_001].map {
+            try fixture.cut(at: 10, time: $0).map(fixture.planner().isWorthStoring)
+        }
+        #expect(stored == [false, true])
+    }
+
+    @Test func `group offsets are filtered, and limited to the cut`() throws {
+        var fixture = try started(["mirror.groups.exclude": "test-.*"])
+        try fixture.submit(fixture.cut(at: 10, groups: ["ahead": 99, "billing": 4, "test-1": 5]))
+        let groups = try fixture.image.mirroredGroupOffsets(of: fixture.topic().id).groups
+        #expect(
+            groups.map { "\($0.groupID) \($0.partitions[0].offset)" } == ["ahead 10", "billing 4"])
+    }
+
+    @Test
+    func
+        `a failover raises the epoch and the producer IDs, and waits for the replicas and the group offsets`()
+        throws
+    {
+        var fixture = try started()
+        try fixture.submit(fixture.cut(at: 10, groups: ["billing": 4], maxProducerID: 5_000))
+        let offsets = NewTopic(name: TopicSelection.offsetsTopic, partitions: 1)
+        let creation = fixture.controller.createTopics([offsets], validateOnly: false)
+        try fixture.apply(creation)
+        try fixture.run(.stop)
+        let state = try fixture.topic().state
+        #expect(state.failoverEpoch == 1_107 && fixture.leaderEpoch == 1_107)
+        #expect(
+            state.firstUnassignedProducerID == 0 && fixture.image.nextProducerID == 1_000_005_000)
+        #expect(try fixture.planner().mirror.definition.includedTopics.isEmpty)
+        let aligned = ClusterMirrorReport.Partition(sharedEndOffset: 10, isAligned: true)
+        for early in [fixture.progress(aligned), fixture.progress(.init(), finishedOffsets: [0])] {
+            #expect(try fixture.planner().advance(early) == nil)
+        }
+        try fixture.submit(
+            fixture.planner().advance(fixture.progress(aligned, finishedOffsets: [0])))
+        #expect(
+            try fixture.topic().state.phase == .stopped && fixture.topic().state.failure.isEmpty)
+    }
+
+    @Test func `a failover of a log that has lost records below the cut reports the loss`() throws {
+        var fixture = try started()
+        try fixture.submit(fixture.cut(at: 10))
+        try fixture.run(.stop)
+        try fixture.submit(
+            fixture.planner().advance(fixture.progress(.init(sharedEndOffset: 6, isAligned: true))))
+        let state = try fixture.topic().state
+        #expect(state.failure.contains("ended at offset 6") && state.partitions[0].endOffset == 6)
+    }
+
+    @Test(arguments: [[:], MirrorFixture.source(id: 600)])
+    func `a deleted or recreated source topic fails, and keeps its cut`(
+        source: [Identifier: SourceTopic]
+    ) throws {
+        var fixture = try started()
+        try fixture.submit(fixture.cut(at: 10, time: 77))
+        try fixture.submit(fixture.planner().follow(source, configs: [:]))
+        let state = try fixture.topic().state
+        #expect(state.phase == .failed && !state.isInCut && state.cutTimeMs == 77)
+        #expect(try fixture.planner().follow(MirrorFixture.source(epoch: 500), configs: [:]) == nil)
+    }
+
+    @Test
+    func `an existing topic is accepted only if it is empty or the source has failed over from it`()
+        throws
+    {
+        var fixture = try withLocalTopic()
+        #expect(refusal { try fixture.start(existingEnd: 1) }.contains("already has other data"))
+        let active = mirrorOfLocalTopic(fixture, phase: .paused)
+        #expect(refusal { try fixture.start(active) }.contains("cycle"))
+        try fixture.start()
+        #expect(try fixture.topic().state.phase == .logTruncation)
+    }
+
+    @Test
+    func `a failback removes records only after the leaders have verified the shared records`()
+        throws
+    {
+        var fixture = try withLocalTopic()
+        let origin = mirrorOfLocalTopic(fixture, phase: .stopped)
+        try fixture.start(origin, existingEnd: 50)
+        #expect(
+            try fixture.topic().state.partitions[0].endOffset
+                == MirroredTopicState.PartitionCut.unlimited)
+        #expect(try fixture.planner().advance(fixture.progress(.init())) == nil)
+        try fixture.submit(fixture.planner().advance(fixture.progress(.init(sharedEndOffset: 38))))
+        let state = try fixture.topic().state
+        #expect(
+            state.phase == .logTruncation && state.partitions[0].endOffset == 38
+                && fixture.leaderEpoch == 1_107)
+
+        // After the next failover, the source's record of the first failover is outdated.
+        try fixture.run(.stop)
+        try fixture.submit(
+            fixture.planner().advance(fixture.progress(.init(sharedEndOffset: 38, isAligned: true)))
+        )
+        #expect(refusal { try fixture.start(origin, existingEnd: 60) }.contains("newer data"))
+    }
+
+    @Test
+    func
+        `configs follow the source, except for local policies, invalid values and the fence of a switch`()
+        throws
+    {
+        let fixture = try started(["mirror.topic.properties.exclude": "segment.*"])
+        var configs = SourceTopicConfigs()
+        configs.values = SourceTopicConfigs.fence.merging([
+            "retention.ms": "5", "min.insync.replicas": "3", "segment.ms": "1000",
+            "vendor.option": "x",
+            "remote.storage.enable": "true",
+        ]) { $1 }
+        configs.neededNames = Set(configs.values.keys)
+        let (changes, rejected) = try fixture.planner().configChanges(of: "orders", to: configs)
+        #expect(changes.map(\.name) == ["retention.ms"] && rejected == ["vendor.option"])
+    }
+
+    @Test func `the mirror removes only the ACLs that it has created`() throws {
+        var fixture = try started()
+        let own = AclBinding(.allow, "User:own", .read, on: .topic, "orders")
+        let creation = try fixture.controller.createAcls([own])
+        try fixture.apply(creation)
+        let acls = [("User:own", "orders"), ("User:ann", "orders"), ("User:bob", "other")].map {
+            principal, topic in
+            ClusterMirrorChange.Acl(
+                resourceType: own.kind.rawValue, resourceName: Identifier(topic),
+                patternType: own.pattern.rawValue,
+                principal: Identifier(principal), host: "*", operation: own.operation.rawValue,
+                permissionType: own.permission.rawValue)
+        }
+        var principals: [[Identifier]] = []
+        for source in [acls, []] {
+            let planner = try fixture.planner()
+            try fixture.submit(planner.follow(acls: planner.relevantAcls(among: source)))
+            var found: [Identifier] = []
+            fixture.image.forEachAcl { found.append($1.principal) }
+            principals.append(found.sorted())
+        }
+        #expect(principals == [["User:ann", "User:own"], ["User:own"]])
+    }
+
+    @Test
+    func
+        `the controller rejects malformed offsets, new partitions, and the deletion of an active mirror`()
+        throws
+    {
+        var fixture = try started()
+        var (topic, change) = (try fixture.topic(), try #require(try fixture.cut(at: 10)))
+        topic.state.partitions[0].endOffset = -5
+        change.topics[0].state = topic.state.encoded()
+        #expect(refusal { try fixture.submit(change) }.contains("is invalid"))
+        change.isDeletion = true
+        #expect(refusal { try fixture.submit(change) }.contains("cannot be deleted"))
+        let growth = fixture.controller.createPartitions(
+            [PartitionIncrease(topic: "orders", count: 2)], validateOnly: false)
+        #expect(growth.records.isEmpty)
+    }
+
+    @Test func `the definition with the source's password is hidden from tools`() throws {
+        let fixture = try MirrorFixture(["sasl.jaas.config": "secret"])
+        let resource = ConfigResource(clusterMirror: "dr")
+        let hidden = fixture.image.config(of: resource).map { key, value in
+            let record = ConfigRecord(
+                resourceType: resource.kind.rawValue, resourceName: resource.name, name: key,
+                value: value)
+            return MetadataRecord.config(record).hidingMirrorCredentials != .config(record)
+                ? key : ""
+        }
+        #expect(hidden == ["definition.0", ""])
+    }
+}

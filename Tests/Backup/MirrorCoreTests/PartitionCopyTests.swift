@@ -1,0 +1,162 @@
+import BackupCore
+import Bytes
+import MirrorCore
+import Model
+import Records
+import TestSupport
+import Testing
+
+struct PartitionCopyTests {
+    private static let strict = PartitionCopy.GapRules(
+        tombstoneRetention: .seconds(10), isInitialCopy: false, isLogEmpty: false)
+
+    private func batch(
+        at offset: Offset, count: Int = 1, value: String = "v", producer: ProducerID = .none
+    )
+        throws -> SharedBytes
+    {
+        var options = RecordBatchBuilder.Options()
+        (options.baseOffset, options.partitionLeaderEpoch) = (offset, 3)
+        if producer != .none {
+            (options.producerID, options.producerEpoch, options.baseSequence) = (producer, 0, 0)
+            options.isTransactional = true
+        }
+        var builder = RecordBatchBuilder(options)
+        for _ in 0..<count {
+            builder.append(timestamp: 1, key: nil, value: SharedBytes(utf8: value))
+        }
+        return try builder.finish()
+    }
+
+    /// Returns a copy whose log ends with `last`, and that had all records of the source at the time 0.
+    private func copy(after last: SharedBytes, topic: Identifier = "t", open: [TransactionRun] = [])
+        throws -> PartitionCopy
+    {
+        var end = PartitionCopy.LocalEnd()
+        let header = try RecordBatchHeader(last)
+        (end.offset, end.lastBatch, end.openRuns) = (header.nextOffset, header, open)
+        return PartitionCopy(TopicPartition(topic, 0), from: end, caughtUpTime: 0, seed: 1)
+    }
+
+    /// Passes batches to a copy, and returns the headers of the batches that the copy appends.
+    @discardableResult
+    private func feed(
+        _ copy: inout PartitionCopy, _ batches: SharedBytes..., end: Offset, at time: Timestamp = 1,
+        rules: PartitionCopy.GapRules = strict
+    ) throws -> [RecordBatchHeader] {
+        let append = try copy.receive(
+            SharedBytes(batches.flatMap(\.array)), highWatermark: end,
+            of: copy.nextFetch(leaderEpoch: 3),
+            rules: rules, now: time)
+        var sequence = RecordBatchSequence(SharedBytes(append.batches.flatMap(\.array)))
+        var headers: [RecordBatchHeader] = []
+        while let next = try sequence.next() { headers.append(next.header) }
+        return headers
+    }
+
+    private func skip(
+        _ copy: inout PartitionCopy, to start: Offset, rules: PartitionCopy.GapRules = strict
+    ) {
+        copy.receiveOutOfRange(of: copy.nextFetch(leaderEpoch: 3))
+        copy.receive(logStart: start, rules: rules)
+    }
+
+    @Test func `a new copy fetches its last batch again, and appends only the later batches`()
+        throws
+    {
+        var copy = try copy(after: batch(at: 4, count: 2))
+        #expect(copy.nextFetch(leaderEpoch: 3).offset == 5 && copy.generation == nil)
+        let appended = try feed(&copy, batch(at: 4, count: 2), batch(at: 6), end: 7)
+        #expect(appended.map(\.baseOffset) == [6])
+        #expect(copy.nextFetch(leaderEpoch: 3).offset == 7 && copy.generation != nil)
+        #expect(copy.nextFetch(leaderEpoch: 4).offset == 6)
+    }
+
+    @Test func `a source with another batch at the same offset and epoch fails the copy`() throws {
+        var copy = try copy(after: batch(at: 4))
+        let appended = try feed(&copy, batch(at: 4, value: "other"), batch(at: 5), end: 6)
+        #expect(appended.isEmpty && copy.failure?.contains("lost or rewritten") == true)
+    }
+
+    @Test
+    func
+        `a source that has lost exactly the last record is detected by a fetch at the end of the copy`()
+        throws
+    {
+        var copy = try copy(after: batch(at: 4))
+        try feed(&copy, end: 4)
+        #expect(copy.generation == nil && copy.nextFetch(leaderEpoch: 3).offset == 5)
+        skip(&copy, to: 0)
+        #expect(copy.failure?.contains("has lost records") == true)
+    }
+
+    @Test func `a last batch that the source has deleted is not compared`() throws {
+        var copy = try copy(after: batch(at: 4))
+        skip(&copy, to: 5)
+        let appended = try feed(&copy, batch(at: 5), end: 6)
+        #expect(appended.count == 1 && copy.failure == nil && copy.warning == nil)
+    }
+
+    @Test func `records that the source deleted before they were copied fail the copy`() throws {
+        var copy = try copy(after: batch(at: 4))
+        skip(&copy, to: 9)
+        #expect(copy.failure == "The source deleted the offsets 5 to 8 before they were copied.")
+    }
+
+    @Test func `an empty source log with a start offset gives the copy the same end offset`() throws
+    {
+        var copy = PartitionCopy(TopicPartition("t", 0), from: .init(), caughtUpTime: 0, seed: 1)
+        let rules = PartitionCopy.GapRules(
+            tombstoneRetention: .zero, isInitialCopy: true, isLogEmpty: true)
+        skip(&copy, to: 1_000, rules: rules)
+        let appended = try feed(&copy, end: 1_000, rules: rules)
+        #expect(appended.map(\.nextOffset) == [1_000] && appended[0].recordCount == 0)
+        #expect(copy.warning == nil && copy.generation != nil)
+    }
+
+    @Test
+    func
+        `a purged repartition topic continues, and aborts the transaction whose marker was deleted`()
+        throws
+    {
+        let open = TransactionRun(of: 7, epoch: 0, offsets: 4..<5)
+        var copy = try copy(
+            after: batch(at: 4, producer: 7), topic: "app-repartition", open: [open])
+        skip(&copy, to: 9)
+        // The log start offset lies inside the batch.
+        let appended = try feed(&copy, batch(at: 8, count: 2), end: 10)
+        #expect(appended.map(\.baseOffset) == [5, 8] && appended[0].isControl)
+        #expect(copy.failure == nil && copy.runs.isEmpty)
+    }
+
+    @Test(arguments: [(Int64(9_999), false), (10_000, true)])
+    func `a compacted gap fails the copy only after a lag of the tombstone retention`(
+        lag: Int64, fails: Bool
+    ) throws {
+        var copy = try copy(after: batch(at: 4))
+        let appended = try feed(&copy, batch(at: 4), batch(at: 8), end: 9, at: Timestamp(lag))
+        #expect((copy.failure != nil) == fails && appended.isEmpty == fails)
+    }
+
+    @Test func `a compacted gap invalidates the current attempt to find a cut`() throws {
+        var copy = try copy(after: batch(at: 4))
+        try feed(&copy, batch(at: 4), end: 5)
+        copy.beginAttempt()
+        let generation = copy.generation
+        try feed(&copy, batch(at: 5), end: 6)
+        #expect(copy.generation == generation)
+        try feed(&copy, batch(at: 7), end: 8)
+        #expect(copy.generation != generation)
+    }
+
+    @Test
+    func `a copy that never reaches the newest high watermark still advances its caught-up time`()
+        throws
+    {
+        var copy = try copy(after: batch(at: 4))
+        try feed(&copy, batch(at: 4), end: 6, at: 100)
+        #expect(copy.caughtUpTime == 0)
+        try feed(&copy, batch(at: 5), end: 9, at: 200)
+        #expect(copy.caughtUpTime == 100)
+    }
+}
