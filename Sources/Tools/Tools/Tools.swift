@@ -70,7 +70,10 @@ public enum Tools {
         ),
         (
             "Back up and restore",
-            [BackupCommand.self, RestoreCommand.self, TieredStorageCommand.self]
+            [
+                BackupCommand.self, RestoreCommand.self, TieredStorageCommand.self,
+                ClusterMirrorsCommand.self,
+            ]
         ),
         ("Manage schemas", [SchemasCommand.self, SchemaRegistryStartCommand.self]),
         ("Control access", [AclCommand.self, DelegationTokenCommand.self]),

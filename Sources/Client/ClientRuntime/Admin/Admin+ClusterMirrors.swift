@@ -1,0 +1,37 @@
+internal import Bytes
+internal import ClientCore
+package import InternalRecords
+internal import Model
+internal import Wire
+internal import WireMessages
+
+extension Admin {
+    /// Executes a command about cluster mirrors on any broker.
+    ///
+    /// - Throws: `rejected` with UNSUPPORTED_VERSION if the broker has no cluster mirrors, such as a Kafka broker.
+    package func execute(_ command: ClusterMirrorCommand) async throws(ClientError)
+        -> ClusterMirrorResult
+    {
+        let field = command.field()
+        return try await retrying("executing a command about cluster mirrors") {
+            limit throws(ClientError) -> ClusterMirrorResult in
+            var request = DescribeClusterRequest()
+            request.unknownTaggedFields = [field]
+            let response = try await send(request, within: limit)
+            let result: ClusterMirrorResult?
+            do throws(DecodeError) {
+                result = try ClusterMirrorResult(in: response.message.unknownTaggedFields)
+            } catch {
+                throw .malformedResponse(api: "DescribeCluster", error)
+            }
+            guard let result else {
+                throw .rejected(
+                    .unsupportedVersion,
+                    message: "The broker does not support cluster mirrors. The destination of a "
+                        + "mirror must run Martlet. Pass the destination to --bootstrap-server.")
+            }
+            try ErrorCode(rawValue: result.code).check(result.message)
+            return result
+        }
+    }
+}

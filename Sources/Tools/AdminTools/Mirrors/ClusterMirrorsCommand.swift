@@ -1,0 +1,128 @@
+internal import ClientRuntime
+internal import ClientSetup
+internal import InternalRecords
+internal import Model
+internal import TextFormats
+package import ToolKit
+
+/// The `cluster-mirrors` tool, which manages the mirrors of other clusters on a destination cluster. The flags follow
+/// KIP-1279.
+package enum ClusterMirrorsCommand: Tool {
+    package static let name = "cluster-mirrors"
+    package static let summary = "Mirror the topics of another cluster, and fail over to them."
+    package static let flags = [
+        Flag.bootstrapServer, Flag.commandConfig, Flag.timeout,
+        Flag("mirror", .value("name"), "The mirror."),
+        Flag("create", "Create a mirror of the cluster that --mirror-config names."),
+        Flag("alter", "Replace the mirror's properties, for example to change a password."),
+        Flag("delete", "Delete a mirror whose topics are all stopped. The topics remain."),
+        Flag("start", "Mirror the matching topics, including topics that are created later."),
+        Flag("pause", "Pause the copying. The topics stay read-only."),
+        Flag("resume", "Resume paused or failed topics, or cancel a switch."),
+        Flag("stop", "Fail over: make the topics writable at the newest consistent cut."),
+        Flag("switch", "Make the source's topics read-only, copy all records, and fail over."),
+        Flag("list", "List the mirrors."),
+        Flag("describe", "Show the state, the lag and the cut of each partition."),
+        Flag(
+            "mirror-config", .value("file"),
+            "The source's client properties, and mirror.* properties."
+        )
+        .restricted(to: "--create", "--alter"),
+        Flag(
+            "topics", .value("patterns"),
+            "Topic names or regular expressions, separated by commas.", aliases: ["topic"]
+        )
+        .restricted(to: "--start", "--pause", "--resume", "--stop", "--switch"),
+        Flag("exclude", .value("patterns"), "Topics that are not mirrored.").restricted(
+            to: "--start"),
+        Flag("dry-run", "Show the cut's age and the records beyond the cut, and change nothing.")
+            .restricted(to: "--stop"),
+        Flag(
+            "producers-stopped",
+            "Do not change the source's topic configs, because no producer is running."
+        )
+        .restricted(to: "--switch"),
+        Flag.json(with: "--list", "--describe", "--stop"),
+    ]
+
+    private static let actions: KeyValuePairs<String, ClusterMirrorAction> = [
+        "create": .create, "alter": .alter, "delete": .delete, "start": .start, "pause": .pause,
+        "resume": .resume, "stop": .stop, "switch": .switchOver, "list": .describe,
+        "describe": .describe,
+    ]
+    /// The default time limit of a command, which must cover the timeout of an open transaction.
+    private static let defaultTimeoutMs: Int64 = 120_000
+
+    package static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure)
+        -> Int32
+    {
+        let flag = try arguments.exactlyOne(of: actions.map(\.key))
+        let action = actions.first { $0.key == flag }?.value ?? .describe
+        let command = try command(action, arguments, host)
+        let limit = try arguments.number("timeout-ms", in: 1...Int64(Int32.max)) ?? defaultTimeoutMs
+        let admin = try await host.admin(arguments)
+        let operation = MirrorOperation(
+            command: command, admin: admin, output: host.output, isJSON: arguments.isJSON,
+            deadline: await admin.wallTime() + .milliseconds(limit))
+        let code: Int32
+        if action == .describe {
+            let mirrors = try await operation.execute(command).mirrors
+            MirrorOutput.print(
+                mirrors, isDetailed: flag == "describe", isJSON: arguments.isJSON, to: host.output)
+            code = ExitCode.success
+        } else {
+            code = try await operation.run(action)
+        }
+        await admin.close()
+        return code
+    }
+
+    private static func command(
+        _ action: ClusterMirrorAction, _ arguments: Arguments, _ host: ToolContext
+    )
+        throws(ToolFailure) -> ClusterMirrorCommand
+    {
+        var command = ClusterMirrorCommand(
+            actionCode: action.rawValue, excludedTopics: patterns(arguments.value("exclude") ?? ""),
+            isDryRun: arguments.has("dry-run"),
+            areProducersStopped: arguments.has("producers-stopped"))
+        if action != .describe || arguments.has("mirror") {
+            command.mirrorName = try arguments.requiredIdentifier("mirror")
+        }
+        switch action {
+        case .create, .alter:
+            command.properties = try properties(
+                ofFile: try arguments.required("mirror-config"), host)
+        case .start, .pause, .resume, .stop, .switchOver:
+            command.topics = patterns(try arguments.required("topics"))
+            guard !command.topics.isEmpty else {
+                throw .usage("Option --topics needs a topic name or a pattern.")
+            }
+        case .describe, .delete, .verifySwitch: break
+        }
+        let texts =
+            [command.mirrorName.text] + command.topics + command.excludedTopics
+            + command.properties.flatMap { [$0.name, $0.value] }
+        guard texts.allSatisfy({ $0.utf8.count <= Int(Int16.max) }) else {
+            throw .failed("A name, a pattern or a property is longer than \(Int16.max) bytes.")
+        }
+        return command
+    }
+
+    private static func patterns(_ text: String) -> [String] {
+        text.split(separator: ",").map { $0.filter { !$0.isWhitespace } }.filter { !$0.isEmpty }
+    }
+
+    /// Reads the mirror's properties, and resolves their config provider variables on this machine.
+    private static func properties(ofFile path: String, _ host: ToolContext) throws(ToolFailure)
+        -> [ClusterMirrorCommand.Property]
+    {
+        let raw = try host.properties(ofFile: path)
+        do {
+            let properties = try ConfigVariableResolver.resolve(raw)
+            return properties.keys.map { .init(name: $0, value: properties[$0] ?? "") }
+        } catch {
+            throw .failed("\(path): \(error)")
+        }
+    }
+}

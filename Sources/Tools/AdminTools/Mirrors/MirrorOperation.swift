@@ -1,0 +1,181 @@
+internal import ClientRuntime
+internal import InternalRecords
+internal import Model
+internal import TextFormats
+internal import ToolKit
+
+/// A command that changes a mirror. The operation returns when the change has taken effect on all live brokers.
+///
+/// The brokers complete every step on their own, so an interrupted tool leaves no partial change, and the command can
+/// be repeated.
+struct MirrorOperation {
+    private typealias Topic = ClusterMirrorResult.Topic
+
+    private static let pollInterval = Duration.milliseconds(50)
+    /// The time after which the tool prints what it is waiting for.
+    private static let quietPeriod = Duration.seconds(3)
+
+    let command: ClusterMirrorCommand
+    let admin: Admin
+    let output: ToolOutput
+    let isJSON: Bool
+    let deadline: Timestamp
+
+    private var name: Identifier { command.mirrorName }
+
+    func execute(_ command: ClusterMirrorCommand) async throws(ToolFailure) -> ClusterMirrorResult {
+        try await requireSuccess(await admin.execute(command))
+    }
+
+    func run(_ action: ClusterMirrorAction) async throws(ToolFailure) -> Int32 {
+        // The failover removes the evidence of what it sets aside.
+        let before = action == .stop ? try await describe()?.mirrors.first : nil
+        let result = try await execute(command)
+        for warning in result.warnings { output.error("Warning: \(warning)") }
+        let list = result.selectedTopics.map(\.text).joined(separator: ", ")
+        switch action {
+        case .create, .alter:
+            _ = try await wait(for: result)
+            output.line("\(action == .create ? "Created" : "Altered") mirror \(name).")
+        case .delete: output.line("Deleted mirror \(name).")
+        case .start, .resume:
+            let topics = try await wait(for: result) { $0 != .logAlignment && $0 != .logTruncation }
+            if let failed = topics.first(where: { $0.phase == .failed }) {
+                throw .failed("Topic \(failed.name) has failed. \(failed.failure)")
+            }
+            let verb = action == .start ? "Started" : "Resumed"
+            output.line("\(verb) mirroring \(topics.count) topic(s) in mirror \(name): \(list)")
+        case .pause:
+            _ = try await wait(for: result)
+            output.line("Paused \(result.selectedTopics.count) topic(s) in mirror \(name): \(list)")
+        case .stop: return try await finishStop(result, before: before)
+        case .switchOver: return try await finishSwitch(result)
+        case .describe, .verifySwitch: break
+        }
+        return ExitCode.success
+    }
+
+    private func finishStop(_ result: ClusterMirrorResult, before: ClusterMirrorResult.Mirror?)
+        async throws(ToolFailure) -> Int32
+    {
+        var preview = before ?? .init()
+        preview.topics.removeAll { !result.selectedTopics.contains($0.name) }
+        let topics = command.isDryRun ? [] : try await wait(for: result) { $0 == .stopped }
+        if isJSON {
+            let mirrors = command.isDryRun ? [preview] : try await describe()?.mirrors ?? []
+            MirrorOutput.print(mirrors, isDetailed: true, isJSON: true, to: output)
+        } else if command.isDryRun {
+            for line in MirrorOutput.failover(of: preview) { output.line(line) }
+            for message in preview.problems + preview.warnings {
+                output.error("Warning: \(message)")
+            }
+            output.line("This was a dry run. Nothing has changed.")
+        } else {
+            for line in MirrorOutput.cuts(of: topics, before: preview) { output.line(line) }
+            output.line("The topics are writable. Point the clients at this cluster.")
+        }
+        return reportFailures(of: topics)
+    }
+
+    private func finishSwitch(_ result: ClusterMirrorResult) async throws(ToolFailure) -> Int32 {
+        let topics: [Topic]
+        do {
+            topics = try await wait(for: result) { $0 != .switching && $0 != .stopping }
+        } catch {
+            throw await cancelSwitch(of: result.selectedTopics) ?? error
+        }
+        if let topic = topics.first(where: { $0.phase != .stopped }) {
+            let cause = "Topic \(topic.name) is in the state \(topic.phase.name). \(topic.failure)"
+            _ = await cancelSwitch(of: result.selectedTopics)
+            throw .failed("The switch is incomplete. \(cause) Do not move the clients.")
+        }
+        var verification = command
+        verification.actionCode = ClusterMirrorAction.verifySwitch.rawValue
+        for warning in try await execute(verification).warnings {
+            output.error("Warning: \(warning)")
+        }
+        let list = topics.map(\.name.text).joined(separator: ", ")
+        output.line("Switched \(topics.count) topic(s) in mirror \(name): \(list)")
+        output.line(
+            "This cluster has every record of the source. Point the clients at this cluster now.")
+        return reportFailures(of: topics)
+    }
+
+    /// Returns the topics that are still switching to the phase `mirroring`, in which the brokers make the source's
+    /// topics writable again. Returns the tool's failure, or nil if no switch was cancelled.
+    private func cancelSwitch(of names: [Identifier]) async -> ToolFailure? {
+        do {
+            let mirror = try await describe()?.mirrors.first
+            let switching =
+                mirror?.topics.filter { $0.phase == .switching && names.contains($0.name) } ?? []
+            guard !switching.isEmpty else { return nil }
+            _ = try await execute(
+                ClusterMirrorCommand(
+                    actionCode: ClusterMirrorAction.resume.rawValue, mirrorName: name,
+                    topics: switching.map(\.name.text)))
+            return .failed(
+                "The switch has not finished in time, and is cancelled. The mirror continues, and restores "
+                    + "the configs of the source's topics. \(mirror?.problems.first ?? "")")
+        } catch {
+            return .failed(
+                "The switch has not finished, and cannot be cancelled with --resume: \(error)")
+        }
+    }
+
+    private func reportFailures(of topics: [Topic]) -> Int32 {
+        let failed = topics.filter { !$0.failure.isEmpty }
+        for topic in failed { output.error("Topic \(topic.name) is incomplete. \(topic.failure)") }
+        return failed.isEmpty ? ExitCode.success : ExitCode.failure
+    }
+
+    /// Describes the mirror. Returns nil if the responding broker does not know the mirror.
+    private func describe() async throws(ToolFailure) -> ClusterMirrorResult? {
+        do {
+            return try await admin.execute(ClusterMirrorCommand(mirrorName: name))
+        } catch .rejected(.resourceNotFound, _) {
+            return nil
+        } catch {
+            throw ToolFailure(error)
+        }
+    }
+
+    /// Waits until the selected topics are in a final phase, and all live brokers know that. Returns these topics.
+    private func wait(
+        for result: ClusterMirrorResult, until isFinal: (MirrorPhase) -> Bool = { _ in true }
+    )
+        async throws(ToolFailure) -> [Topic]
+    {
+        let (start, selected) = (await admin.wallTime(), Set(result.selectedTopics))
+        var finalRevision: Int64?
+        var printed: Set<String> = []
+        while true {
+            let now = await admin.wallTime()
+            if let described = try await describe(), described.revision >= result.revision,
+                let mirror = described.mirrors.first
+            {
+                let topics = mirror.topics.filter { selected.contains($0.name) }
+                let isDone = topics.allSatisfy { isFinal($0.phase) }
+                finalRevision = isDone ? finalRevision ?? described.revision : nil
+                if let finalRevision, mirror.appliedRevision >= finalRevision {
+                    if topics.contains(where: { $0.phase == .stopped }) {
+                        for warning in mirror.warnings { output.error("Warning: \(warning)") }
+                    }
+                    return topics
+                }
+                for problem in mirror.problems
+                where now - start >= Self.quietPeriod && !problem.hasPrefix("The newest cut")
+                    && printed.insert(problem).inserted
+                {
+                    output.error("Waiting: \(problem)")
+                }
+            }
+            guard now < deadline else {
+                throw .failed(
+                    "The command has not finished in time. The brokers continue with it. Check its "
+                        + "progress with --describe, or repeat the command to wait again.")
+            }
+            await admin.sleep(
+                for: now - start < Self.quietPeriod ? Self.pollInterval : Self.pollInterval * 5)
+        }
+    }
+}

@@ -1,0 +1,139 @@
+internal import InternalRecords
+internal import Model
+internal import TextFormats
+internal import ToolKit
+
+/// The text and the JSON that `cluster-mirrors` prints.
+enum MirrorOutput {
+    typealias Mirror = ClusterMirrorResult.Mirror
+
+    static func print(_ mirrors: [Mirror], isDetailed: Bool, isJSON: Bool, to output: ToolOutput) {
+        guard !isJSON else { return output.json(["mirrors": mirrors.map(json)]) }
+        let lines =
+            isDetailed ? Array(mirrors.map(description).joined(separator: [""])) : list(mirrors)
+        for line in lines { output.line(line) }
+    }
+
+    private static func list(_ mirrors: [Mirror]) -> [String] {
+        table(
+            ["MIRROR", "TOPICS", "SOURCE-CLUSTER-ID", "BOOTSTRAP-SERVERS"],
+            mirrors.map {
+                [$0.name.text, "\($0.topics.count)", $0.sourceClusterID, $0.bootstrapServers]
+            })
+    }
+
+    private static func description(of mirror: Mirror) -> [String] {
+        let rows = mirror.topics.flatMap { topic in
+            topic.partitions.map { partition in
+                [
+                    topic.name.text, "\(partition.index)", text(partition.sourceOffset),
+                    text(partition.destinationOffset), text(partition.lag ?? -1),
+                    seconds(partition.lagMs),
+                    text(partition.cutOffset), seconds(topic.cutAgeMs), topic.phase.name,
+                ]
+            }
+        }
+        let header = [
+            "TOPIC", "PARTITION", "SOURCE-OFFSET", "DESTINATION-OFFSET", "LAG", "LAG-SECONDS",
+            "CUT-OFFSET",
+            "CUT-AGE-SECONDS", "STATE",
+        ]
+        let title =
+            "Mirror \(mirror.name) of cluster \(mirror.sourceClusterID) at \(mirror.bootstrapServers)"
+        return [title] + table(header, rows) + mirror.problems.map { "Problem: \($0)" }
+            + mirror.warnings.map { "Warning: \($0)" }
+    }
+
+    /// Returns the preview of a failover.
+    static func failover(of mirror: Mirror) -> [String] {
+        let rows = mirror.topics.flatMap { topic in
+            topic.partitions.map {
+                [
+                    topic.name.text, "\($0.index)", text($0.cutOffset), seconds(topic.cutAgeMs),
+                    text($0.offsetsBeyondCut), text($0.lag ?? -1),
+                ]
+            }
+        }
+        let header = [
+            "TOPIC", "PARTITION", "CUT-OFFSET", "CUT-AGE-SECONDS", "BEYOND-CUT", "NOT-COPIED",
+        ]
+        let beyond = mirror.topics.flatMap(\.partitions).reduce(0) {
+            $0 + max(0, $1.offsetsBeyondCut)
+        }
+        return table(header, rows) + ["A failover sets aside \(beyond) offset(s) beyond the cut."]
+            + mirror.topics.filter { $0.cutTimeMs < 0 }.map {
+                "Topic \($0.name) has no cut yet, so a failover sets aside all records that have been copied."
+            }
+    }
+
+    /// Returns the result of a failover. `before` is the state of the topics shortly before the failover.
+    static func cuts(of topics: [ClusterMirrorResult.Topic], before: Mirror) -> [String] {
+        topics.map { topic in
+            let earlier = before.topics.first { $0.name == topic.name }
+            // The cut may have advanced after `before` was read.
+            let beyond = zip(earlier?.partitions ?? [], topic.partitions).reduce(0) { sum, pair in
+                sum + max(0, pair.0.cutOffset + pair.0.offsetsBeyondCut - pair.1.cutOffset)
+            }
+            let time = max(topic.cutTimeMs, earlier?.cutTimeMs ?? -1)
+            let cut =
+                time < 0
+                ? "before its first cut"
+                : "at the cut of \(TimestampFormat.render(Timestamp(time))) UTC"
+            let removal =
+                beyond > 0
+                ? " About \(beyond) later offset(s) are set aside. See martlet set-aside." : ""
+            return "Stopped topic \(topic.name) \(cut).\(removal)"
+        }
+    }
+
+    private static func table(_ header: [String], _ rows: [[String]]) -> [String] {
+        let all = [header] + rows
+        let widths = header.indices.dropLast().map { column in
+            TextTable.width(all.map { $0[column] }, least: 0) + 1
+        }
+        return TextTable.lines(all, widths: widths)
+    }
+
+    private static func text(_ number: Int64) -> String { number < 0 ? "-" : "\(number)" }
+
+    private static func seconds(_ milliseconds: Int64) -> String {
+        milliseconds < 0 ? "-" : "\(milliseconds / 1_000).\(milliseconds % 1_000 / 100)"
+    }
+
+    // MARK: JSON
+
+    private static func known(_ number: Int64) -> Int64? { number < 0 ? nil : number }
+
+    private static func json(_ mirror: Mirror) -> JSONValue {
+        [
+            "name": mirror.name, "sourceClusterId": mirror.sourceClusterID,
+            "bootstrapServers": mirror.bootstrapServers, "includedTopics": mirror.includedTopics,
+            "excludedTopics": mirror.excludedTopics,
+            "coordinator": known(Int64(mirror.coordinatorID)),
+            "cutAgeMs": known(mirror.cutAgeMs), "exactlyOnce": mirror.isExactlyOnce,
+            "problems": mirror.problems, "warnings": mirror.warnings,
+            "topics": mirror.topics.map(json),
+        ]
+    }
+
+    private static func json(_ topic: ClusterMirrorResult.Topic) -> JSONValue {
+        [
+            "name": topic.name, "state": topic.phase.name,
+            "failure": topic.failure.isEmpty ? nil : topic.failure,
+            "cutTimeMs": known(topic.cutTimeMs), "cutAgeMs": known(topic.cutAgeMs),
+            "partitions": topic.partitions.map(json),
+        ]
+    }
+
+    private static func json(_ partition: ClusterMirrorResult.Partition) -> JSONValue {
+        [
+            "partition": partition.index, "leader": known(Int64(partition.leaderID)),
+            "sourceOffset": known(partition.sourceOffset),
+            "destinationOffset": known(partition.destinationOffset),
+            "lag": partition.lag, "lagMs": known(partition.lagMs),
+            "cutOffset": known(partition.cutOffset),
+            "offsetsBeyondCut": known(partition.offsetsBeyondCut),
+            "problem": partition.problem.isEmpty ? nil : partition.problem,
+        ]
+    }
+}
