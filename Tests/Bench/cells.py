@@ -26,6 +26,8 @@ class Load:
     # Records per second, or 0 for no limit.
     rate: int = 0
     clients: int = 1
+    # Whether each record has its own key, so that consecutive records go to different partitions.
+    keyed: bool = False
     # Whether the log is evicted from the page cache first, so that fetches read from disk.
     cold: bool = False
     # Whether the client connects with TLS. Only Martlet's perf tools and the clusters of apache_kafka.py support this.

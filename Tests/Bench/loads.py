@@ -164,6 +164,7 @@ def _by_librdkafka(load, servers, topic, programs):
         f"size={load.size}",
         f"clients={load.clients}",
         f"rate={load.rate}",
+        f"keyed={int(load.keyed)}",
         "log_level=0",
         *load.arguments,
     ]
@@ -194,6 +195,7 @@ def _by_swift_producer(load, connection, topic):
         "producer-perf-test",
         *connection,
         *(transactions if load.transaction_ms else []),
+        *(["--record-key-range", str(load.records)] if load.keyed else []),
         "--topic",
         topic,
         "--num-records",

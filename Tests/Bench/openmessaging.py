@@ -19,6 +19,7 @@ from cells import Load
 from loads import evict, prepared_topic, send
 from support.cluster import many_descriptors
 from support.storage.small_disk import SKIP_REASON, SmallDisk
+from usage import cpu, prefault_memory
 
 WRITE_LIMIT_FILE = "/sys/fs/cgroup/blkio/blkio.throttle.write_iops_device"
 DISK_MEBIBYTES = 8_192
@@ -31,8 +32,14 @@ BASE = Load(
     acks="all",
     linger=1,
     rate=2_000,
-    arguments=("keyed=1", "socket.nagle.disable=true"),
+    keyed=True,
+    arguments=("socket.nagle.disable=true",),
 )
+# librdkafka sends one request for each partition, which limits its rate. Martlet's producer combines the partitions in
+# one request, as the Java producer does.
+PEAK = replace(BASE, way="produce", client="martlet", rate=0)
+# The number of records that a workload without a rate sends for each second of the requested duration.
+PEAK_RECORDS_PER_SECOND = 50_000
 # The name of each system's configuration without and with syncs.
 SYSTEMS = {MARTLET: ("martlet, not synced", "martlet"), KAFKA: ("kafka", "kafka, flush.messages=1")}
 # The estimated seconds in which a topic is created, prepared and deleted.
@@ -77,6 +84,7 @@ SHAPES = [
     *(Shape("partitions", count, replace(BASE, partitions=count)) for count in (1, 6, 100, 1_000, 10_000)),
     *(Shape("producers", count, replace(BASE, clients=count)) for count in (1, 10, 100)),
     *(Shape("records/s", rate, replace(BASE, rate=rate, clients=4)) for rate in (1_000, 5_000, 10_000, 20_000)),
+    *(Shape("partitions at the peak rate", count, replace(PEAK, partitions=count)) for count in (6, 100, 1_000)),
     Shape("MB of cold backlog", 512, replace(BASE, partitions=16), backlog=500_000),
 ]
 
@@ -122,6 +130,15 @@ class ClusterOnDisks:
         """Writes the dirty data of the preparation, so that it does not disturb the measurement."""
         subprocess.run(["sync", "--file-system", *(mount.directory for mount in self.mounts)], check=True)
 
+    def usage(self):
+        """Returns the CPU seconds of all brokers, and the bytes that all disks have written."""
+        written = 0
+        for mount in self.mounts:
+            device = os.stat(mount.directory).st_dev
+            with open(f"/sys/dev/block/{os.major(device)}:{os.minor(device)}/stat") as file:
+                written += int(file.read().split()[6]) * 512
+        return sum(map(cpu, self.side.pids)), written
+
     def evict(self, topic):
         """Evicts the topic's files and the disks' images from the page cache."""
         evict([mount.directory for mount in self.mounts], topic)
@@ -136,19 +153,26 @@ def measure_shape(cluster, shape, load, topic, options):
     reader = replace(load, way="fetch", rate=0, records=shape.backlog)
     runs = []
     with prepared_topic(cluster.side, load, topic, programs), ThreadPoolExecutor(1) as thread:
-        # A workload with a rate first writes a record to every partition, which creates the partition's files.
-        send(replace(reader if shape.backlog else replace(load, records=1), way="produce"), servers, topic, programs)
+        # A librdkafka workload with a rate first writes a record to every partition, which creates the log's files.
+        first = replace(BASE, records=1, clients=load.clients)
+        send(replace(reader if shape.backlog else first, way="produce"), servers, topic, programs)
         for _ in range(options.runs):
             cluster.settle()
             if shape.backlog:
                 cluster.evict(topic)
+            if not load.rate:
+                prefault_memory(load.volume * load.replication)
             with cluster.write_limit():
+                before = cluster.usage()
                 reading = thread.submit(send, reader, servers, topic, programs) if shape.backlog else None
                 done = send(load, servers, topic, programs)
                 figures = {"records/s": load.records / done["seconds"]}
+                seconds, written = (now - then for now, then in zip(cluster.usage(), before))
+                figures |= {"us/record": seconds * 1e6 / load.records, "written": written / 1e9 / load.volume}
                 if reading:
                     figures["read MB/s"] = reader.volume * 1e3 / reading.result()["seconds"]
-            for kind, key in (("ack", "publish_percentiles"), ("e2e", "percentiles")):
+            # At the peak rate, latency only shows the length of the producer's queue.
+            for kind, key in (("ack", "publish_percentiles"), ("e2e", "percentiles")) if load.rate else ():
                 figures |= {f"{kind} p{name}": ms for name, ms in done[key].items()}
             runs.append(figures)
     return runs
@@ -164,7 +188,8 @@ def measure(implementation, disk, shapes, options):
         for index, shape in enumerate(shapes):
             for is_durable, system in zip((False, True), SYSTEMS[implementation]):
                 name = f"{disk.name}: {shape.name}"
-                load = replace(shape.load, durable=is_durable, records=shape.load.rate * options.seconds)
+                records = (shape.load.rate or PEAK_RECORDS_PER_SECOND) * options.seconds
+                load = replace(shape.load, durable=is_durable, records=records)
                 try:
                     runs = measure_shape(cluster, shape, load, f"shape-{index}-{int(is_durable)}", options)
                 except (AssertionError, subprocess.TimeoutExpired) as error:

@@ -102,7 +102,7 @@ PERCENTILES = {
 def _latency_curves(rows):
     """Returns a panel for each disk, axis and kind of latency. Each system has a line for p50 and a line for p99.9."""
     panels = {}
-    for row in (row for row in rows if "point" in row):
+    for row in (row for row in rows if "point" in row and row["median"]["ack p50"] is not None):
         disk, axis, value = row["point"]
         for kind, title in (("ack", "Publish latency"), ("e2e", "End-to-end latency")):
             lines = panels.setdefault((f"{title}, ms: {disk}", axis), {})

@@ -29,6 +29,8 @@ LATENCY_COLUMNS = {
     "e2e p50": "milliseconds from a record's scheduled send time until a consumer receives it",
     "e2e p99": "",
     "e2e p99.9": "",
+    "us/record": "CPU microseconds of all brokers per record",
+    "written": "bytes that all disks have written during the run, per byte of payload",
     "read MB/s": "the rate of the consumer that reads the backlog",
 }
 WIDE, NARROW = 50, 11
