@@ -64,14 +64,16 @@ class Allocations:
         self.path = os.path.join(directory, "allocations")
         library = build(directory, "counted.so", "counted.c", "-shared", "-fPIC")
         self.prefix = ["env", f"LD_PRELOAD={library}", f"MARTLET_ALLOCATIONS={self.path}", "MARTLET_PROCESSORS=2"]
+        # Allocations per second of an idle node. A request that waits for a slow disk must not be charged for them.
+        self.idle = 0
 
     def begin(self, pid):
-        pass
+        self.idle = self.window(lambda: time.sleep(2)) / 2
 
     def window(self, work):
-        before = allocations(self.path)
+        before, began = allocations(self.path), time.monotonic()
         work()
-        return allocations(self.path) - before
+        return allocations(self.path) - before - self.idle * (time.monotonic() - began)
 
 
 class Instructions:
@@ -117,14 +119,13 @@ def count(counter):
     """Returns the count per request, keyed by request name."""
     found = {}
     # An instrumented node is slow. Long timeouts keep the controller from fencing it.
-    timeouts = {"broker_session_timeout_ms": 120_000, "broker_heartbeat_interval_ms": 20_000}
-    # No topic syncs, including the offsets topic. The wake-ups and timers of a sync depend on the disk's speed.
-    with Cluster(1, log_flush_before_ack="false", **timeouts) as cluster:
+    with Cluster(1, broker_session_timeout_ms=120_000, broker_heartbeat_interval_ms=20_000) as cluster:
         node = cluster.nodes[1]
         node.binary, node.prefix = counter.binary, counter.prefix
         cluster.start(timeout=120)
         for topic in ("written", "read"):
-            cluster.create_topic(topic)
+            # Waiting for a disk sync would cause a varying number of wake-ups.
+            cluster.create_topic(topic, flush_before_ack="false")
         # Open one connection on each of the two event loops. A request costs more if another loop owns the partition.
         connections = [frames.Connection(node.port) for _ in range(2)]
         by_name = requests(connections[0])
