@@ -261,13 +261,14 @@ public struct LeaderReplica: Sendable {
         return readings.compactMap { $0 }
     }
 
-    /// Returns true if the ISR members other than `replicas` satisfy `min.insync.replicas`.
-    public func canCommit(without replicas: [BrokerID]) -> Bool {
-        inSyncReplicas.count { !replicas.contains($0) } >= max(effectiveMinInSync, 1)
+    /// Returns true if the ISR may exclude the `slow` replicas. The other members must satisfy `min.insync.replicas`.
+    /// There must also be at least two other members, so that a slow replica never leaves new records with one copy.
+    public func canExclude(_ slow: [BrokerID]) -> Bool {
+        inSyncReplicas.count { !slow.contains($0) } >= max(effectiveMinInSync, 2)
     }
 
-    /// Proposes an ISR without the `slow` replicas, if the other members satisfy `min.insync.replicas`. If this replica
-    /// is slow, the change also transfers the leadership.
+    /// Proposes an ISR without the `slow` replicas, if `canExclude` permits that. If this replica is slow, the change
+    /// also transfers the leadership.
     ///
     /// - Parameter successorIndex: A number that selects the next leader. Consecutive numbers select different brokers.
     public mutating func removeSlowReplicas(_ slow: [BrokerID], successorIndex: Int, now: Instant)
@@ -275,7 +276,7 @@ public struct LeaderReplica: Sendable {
     {
         defer { assertInvariants() }
         guard pendingChange == nil, inSyncReplicas.contains(where: slow.contains),
-            canCommit(without: slow)
+            canExclude(slow)
         else { return nil }
         let healthy = inSyncReplicas.filter { !slow.contains($0) }
         guard slow.contains(id) else {

@@ -13,6 +13,9 @@ public import Model
 ///        └◀───────────────────── no outlier for the hold time ─────────────────┘
 ///
 /// The hold time doubles whenever a location becomes slow again, which limits how often its ISRs change.
+///
+/// A follower in another rack may be far away on purpose. Unless that follower reports slow syncs, its latency must
+/// therefore also be `outlierFactor` times its own *baseline*, the lowest latency that it has sustained (decision 0401).
 public struct SlowReplicaDetector: Sendable {
     static let outlierFactor = 4
     /// How long a location must be an outlier before it is slow. A shorter delay, such as one long sync, is ignored.
@@ -30,11 +33,22 @@ public struct SlowReplicaDetector: Sendable {
     public struct Sample: Sendable {
         let location: ReplicaLocation
         let reading: ReplicaLatency
+        let isInOtherRack: Bool
 
-        public init(_ reading: ReplicaLatency, at location: ReplicaLocation) {
+        /// - Parameter isInOtherRack: True if the replica's broker has another `broker.rack` than the leader.
+        public init(_ reading: ReplicaLatency, at location: ReplicaLocation, isInOtherRack: Bool) {
             self.location = location
             self.reading = reading
+            self.isInOtherRack = isInOtherRack
         }
+    }
+
+    /// The lowest latency that a follower has sustained for two consecutive measurements. A single measurement can be
+    /// too low, because a pipelined Fetch request restarts the follower's round.
+    private struct Baseline {
+        var latest: Duration
+        /// Nil until the follower has been measured twice.
+        var lowest: Duration?
     }
 
     private enum State {
@@ -62,22 +76,37 @@ public struct SlowReplicaDetector: Sendable {
     public let threshold: Duration
     /// The locations that are suspected or slow, or that were slow within `relapseWindow`.
     private var histories: [ReplicaLocation: History] = [:]
+    private var baselines: [BrokerID: Baseline] = [:]
+    /// The locations that have reported a slow sync in the current interval, and in the previous interval.
+    private var slowSyncs: (current: Set<ReplicaLocation>, previous: Set<ReplicaLocation>) = (
+        [], []
+    )
 
     public init(threshold: Duration) { self.threshold = threshold }
 
     // MARK: Events
 
+    /// Updates the baseline of `follower` with its mean latency in the current interval.
+    public mutating func recordMeanLatency(_ latency: Duration, of follower: BrokerID) {
+        let lowest = baselines[follower].map {
+            min($0.lowest ?? .seconds(Int32.max), max($0.latest, latency))
+        }
+        baselines[follower] = Baseline(latest: latency, lowest: lowest)
+    }
+
     /// Counts the votes of one partition in the current interval.
     ///
     /// - Parameter isSynced: True if the partition's replicas sync records before they acknowledge them.
     public mutating func record(_ samples: [Sample], isSynced: Bool) {
-        // Any other replica outside the ISR is catching up, so its large fetches are not comparable.
+        // A replica that is outside the ISR and not slow is catching up, so its large fetches are not comparable.
         let samples = samples.filter { $0.reading.isInSync || isSlow($0.location) }
         guard samples.count > 1 else { return }
         let median = samples.map(\.reading.latency).sorted()[(samples.count - 1) / 2]
         for sample in samples where sample.reading.isCurrent {
             let latency = sample.reading.latency
-            let isOutlier = latency >= threshold && latency >= median * Self.outlierFactor
+            let isOutlier =
+                latency >= threshold && latency >= median * Self.outlierFactor
+                && !isExplainedByDistance(sample)
             guard var history = histories[sample.location] ?? (isOutlier ? History() : nil) else {
                 continue
             }
@@ -92,8 +121,19 @@ public struct SlowReplicaDetector: Sendable {
         }
     }
 
+    /// Returns true if the replica is in another rack, its disk is healthy, and its link has never been much faster.
+    private func isExplainedByDistance(_ sample: Sample) -> Bool {
+        let location = sample.location
+        guard sample.isInOtherRack, !slowSyncs.current.contains(location),
+            !slowSyncs.previous.contains(location)
+        else { return false }
+        guard let baseline = baselines[location.broker]?.lowest else { return true }
+        return sample.reading.latency < baseline * Self.outlierFactor
+    }
+
     /// Attributes the latency of `location` to its disk, because a sync of the directory at `path` was slow.
     public mutating func slowSyncReported(at location: ReplicaLocation, path: String) {
+        slowSyncs.current.insert(location)
         histories[location]?.cause = .disk(path: path)
     }
 
@@ -117,6 +157,7 @@ public struct SlowReplicaDetector: Sendable {
     ///
     /// - Parameter isRegistered: Returns false for a location whose broker has restarted or was removed.
     public mutating func endInterval(now: Instant, isRegistered: (ReplicaLocation) -> Bool) {
+        slowSyncs = (current: [], previous: slowSyncs.current)
         histories = histories.filter { isRegistered($0.key) }.compactMapValues { history in
             var history = history
             Self.evaluate(&history, now: now)
@@ -160,7 +201,7 @@ public struct SlowReplicaDetector: Sendable {
 
     // MARK: Queries
 
-    /// True if the detector tracks no location. Measurements below `threshold` then have no effect.
+    /// True if the detector tracks no location. Votes on latencies below `threshold` then have no effect.
     public var isIdle: Bool { histories.isEmpty }
 
     public func isSlow(_ location: ReplicaLocation) -> Bool {

@@ -9,8 +9,9 @@ struct SlowReplicaTests {
     private static let delay = Duration.milliseconds(500)
 
     /// Starts three combined nodes with one partition, which receives five writes per second.
-    private func fixture(_ seed: UInt64) -> ScenarioFixture {
+    private func fixture(_ seed: UInt64, rackCount: Int? = nil) -> ScenarioFixture {
         var plan = ClusterSpec.combined(3)
+        plan.rackCount = rackCount
         plan.settings = ["leader.imbalance.check.interval.seconds=5"]
         return ScenarioFixture(seed, plan, partitionCount: 1, interval: .milliseconds(200))
     }
@@ -57,6 +58,22 @@ struct SlowReplicaTests {
         healthy.kill()
         #expect(fixture.acknowledgesMore(10, within: .seconds(20)))
         #expect(state(fixture)?.isr.contains(slow.id) == true)
+        fixture.cluster.heal()
+        fixture.finish(inSyncWithin: .seconds(60))
+    }
+
+    @Test func `a distant follower in another rack stays in the ISR until its link degrades`()
+        throws
+    {
+        let fixture = fixture(733, rackCount: 3)
+        let (leader, distant) = (try fixture.leader(), try fixture.followerBroker())
+        let (network, epoch) = (fixture.cluster.network, state(fixture)?.partitionEpoch)
+        network.degrade(from: leader.host, to: distant.host, .init(extraDelay: .milliseconds(110)))
+        fixture.cluster.time.advance(.seconds(15))
+        #expect(state(fixture)?.partitionEpoch == epoch)
+        network.degrade(from: leader.host, to: distant.host, .init(extraDelay: .milliseconds(700)))
+        #expect(
+            fixture.cluster.time.advance(atMost: .seconds(15)) { state(fixture)?.isr.count == 2 })
         fixture.cluster.heal()
         fixture.finish(inSyncWithin: .seconds(60))
     }

@@ -9,6 +9,8 @@ struct SlowReplicaDetectorTests {
     private struct Fixture {
         var detector = SlowReplicaDetector(threshold: .milliseconds(100))
         var second: Int64 = 0
+        /// The broker that is in another rack than the leader, if any.
+        var distantBroker: Int?
 
         static func location(_ broker: Int) -> ReplicaLocation {
             ReplicaLocation(
@@ -24,7 +26,11 @@ struct SlowReplicaDetectorTests {
                 let reading = ReplicaLatency(
                     replica: location.broker, latency: .milliseconds(latency), isCurrent: true,
                     isInSync: index + 1 != outOfSync)
-                return SlowReplicaDetector.Sample(reading, at: location)
+                return SlowReplicaDetector.Sample(
+                    reading, at: location, isInOtherRack: index + 1 == distantBroker)
+            }
+            for sample in samples {
+                detector.recordMeanLatency(sample.reading.latency, of: sample.location.broker)
             }
             detector.record(samples, isSynced: isSynced)
         }
@@ -127,6 +133,28 @@ struct SlowReplicaDetectorTests {
         #expect((before + fixture.detector.slowReplicas).map(\.cause) == causes)
     }
 
+    @Test func `a link to another rack is slow only if it was much faster before`() {
+        let cases: [(earlier: [Int], latency: Int, isSlow: Bool)] = [
+            ([], 150, false), ([150, 2, 150], 150, false), ([150, 150], 400, false),
+            ([150, 150], 700, true), ([3, 3], 150, true),
+        ]
+        for (earlier, latency, isSlow) in cases {
+            var fixture = Fixture(distantBroker: 3)
+            for value in earlier { fixture.run([2, 3, value], seconds: 1) }
+            fixture.run([2, 3, latency], seconds: 60)
+            #expect(fixture.slowBrokers == (isSlow ? [3] : []), "\(earlier), \(latency)")
+        }
+    }
+
+    @Test func `a disk in another rack is slow although it was never faster`() {
+        var fixture = Fixture(distantBroker: 3)
+        for _ in 0..<11 {
+            fixture.detector.slowSyncReported(at: Fixture.location(3), path: "/data")
+            fixture.run([2, 3, 500], seconds: 1)
+        }
+        #expect(fixture.detector.slowReplicas.map(\.cause) == [.disk(path: "/data")])
+    }
+
     @Test func `a former leader with a slow disk is slow at once, and until it restarts`() {
         var fixture = Fixture()
         fixture.detector.slowDiskConfirmed(
@@ -155,10 +183,11 @@ struct SlowReplicaRemovalTests {
         #expect(it.takeLatencies(now: at(18)).map(\.isCurrent) == [false, false, true])
     }
 
-    @Test func `slow replicas leave the ISR only if the others satisfy the minimum`() {
+    @Test
+    func `slow replicas leave the ISR only if at least two other members satisfy the minimum`() {
         let cases: [(slow: [BrokerID], minInSync: Int, proposed: [BrokerID]?)] = [
             ([3], 2, [1, 2]), ([3], 3, nil), ([2, 3], 2, nil), ([1], 2, [2, 3]), ([1], 3, nil),
-            ([1, 2], 1, [3, 2]), ([1, 2, 3], 1, nil), ([], 2, nil),
+            ([3], 1, [1, 2]), ([2, 3], 1, nil), ([1, 2], 1, nil), ([1, 2, 3], 1, nil), ([], 2, nil),
         ]
         for (slow, minInSync, proposed) in cases {
             var it = leader(minInSync: minInSync)

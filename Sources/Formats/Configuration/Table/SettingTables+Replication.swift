@@ -41,7 +41,8 @@ extension SettingTables {
                 "replica.slow.threshold.ms", 100, valid: .atLeast(-1),
                 "Martlet only. A replica is slow if, for ten seconds, it needs at least this long to "
                     + "acknowledge records, and four times as long as the other replicas. It then leaves "
-                    + "the ISR while the other replicas satisfy min.insync.replicas. -1 disables the detection."
+                    + "the ISR while at least two other replicas remain and satisfy min.insync.replicas. "
+                    + "-1 disables the detection."
             ),
             .int(
                 "leader.isolation.timeout.ms", 1500, valid: .atLeast(-1),

@@ -13,7 +13,7 @@ extension ReplicaManager {
         let (monitor, now) = (context.node.slowReplicas, context.loop.now)
         guard let threshold = monitor.threshold else { return }
         let latencyMin = monitor.isIdle ? threshold : .zero
-        for partition in partitionsWithMeasurements(atLeast: latencyMin, now: now) {
+        for partition in takeMeasurements(atLeast: latencyMin, now: now) {
             record(partition.latencies, of: partition.partition)
         }
         if context.index == 0 {
@@ -41,34 +41,47 @@ extension ReplicaManager {
         let slow = context.node.slowReplicas.current
         guard !slow.isEmpty else { return false }
         let replicas = slowReplicas(of: partition, among: slow)
-        return replicas.contains(follower) && partition.leader?.canCommit(without: replicas) == true
+        return replicas.contains(follower) && partition.leader?.canExclude(replicas) == true
     }
 
-    /// Takes the measurements of all led partitions, and returns those that reach `latencyMin`, sorted by partition.
-    private func partitionsWithMeasurements(atLeast latencyMin: Duration, now: Instant)
+    /// Takes the measurements of all partitions that this shard leads, and updates the baselines of their followers.
+    /// Returns the partitions in which a replica's latency reaches `latencyMin`, sorted by name.
+    private func takeMeasurements(atLeast latencyMin: Duration, now: Instant)
         -> [(partition: Partition, latencies: [ReplicaLatency])]
     {
         var measured: [(partition: Partition, latencies: [ReplicaLatency])] = []
+        var totals: [BrokerID: (latency: Duration, count: Int)] = [:]
         for partition in partitions.values {
-            guard let latencies = partition.leader?.takeLatencies(now: now),
-                latencies.contains(where: { $0.isCurrent && $0.latency >= latencyMin })
-            else { continue }
-            measured.append((partition, latencies))
+            guard let latencies = partition.leader?.takeLatencies(now: now) else { continue }
+            for reading in latencies where reading.isCurrent && reading.replica != context.nodeID {
+                let total = totals[reading.replica] ?? (.zero, 0)
+                totals[reading.replica] = (total.latency + reading.latency, total.count + 1)
+            }
+            if latencies.contains(where: { $0.isCurrent && $0.latency >= latencyMin }) {
+                measured.append((partition, latencies))
+            }
+        }
+        context.node.slowReplicas.record { detector in
+            for (follower, total) in totals {
+                detector.recordMeanLatency(total.latency / total.count, of: follower)
+            }
         }
         return measured.sorted { $0.partition.name < $1.partition.name }
     }
 
     private func record(_ latencies: [ReplicaLatency], of partition: Partition) {
         guard let state = context.image.partition(partition.key) else { return }
+        let ownRack = context.image.broker(context.nodeID)?.rack
         let samples = latencies.compactMap { reading in
-            context.location(of: reading.replica, in: state).map {
-                SlowReplicaDetector.Sample(reading, at: $0)
+            let isInOtherRack = context.image.broker(reading.replica)?.rack != ownRack
+            return context.location(of: reading.replica, in: state).map {
+                SlowReplicaDetector.Sample(reading, at: $0, isInOtherRack: isInOtherRack)
             }
         }
         context.node.slowReplicas.record { detector in
             detector.record(samples, isSynced: partition.settings.flushBeforeAck)
             guard let own = context.location(of: context.nodeID, in: state) else { return }
-            // The leader's own acknowledgements use no network link.
+            // The leader's own acknowledgements use no network link, so only its disk can make the leader slow.
             detector.slowSyncReported(at: own, path: partition.directory.path)
         }
     }
