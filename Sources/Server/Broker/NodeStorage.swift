@@ -29,9 +29,6 @@ final class NodeStorage {
         self.bootstrap = bootstrap
     }
 
-    /// The steps of the reserve that a start on a full disk may release, because opening logs writes files.
-    private static let startupSteps = 4
-
     /// Sets up the reserve of a log directory. If the disk is already full, a part of the space that the previous
     /// process reserved is released immediately.
     private static func reserveSpace(
@@ -65,10 +62,7 @@ final class NodeStorage {
         }
         directory.markFull()
         log.error("diskFull", ["directory": path, "cause": "no free space or inodes at startup"])
-        for _ in 0..<startupSteps {
-            guard try fileSystem.freeBytes(at: path) < reserve.size / 4 else { return }
-            try reserve.release(for: .metadata)
-        }
+        try reserve.releaseForOpeningLogs()
     }
 
     /// Opens the metadata log in the validated storage.

@@ -1,13 +1,13 @@
-internal import Model
+public import Model
 
 /// The pace at which an event loop flushes or checkpoints many logs.
 ///
 /// A disk that limits its writes per second serves a burst at full speed, and then stalls all writes, including the
 /// journal's. Background flushes therefore run in small batches with pauses, unless the journal needs its space back.
 public enum FlushPace: Comparable, Sendable {
-    /// Small batches that are spread over time.
+    /// Small batches with long pauses. This is the normal pace.
     case relaxed
-    /// Small batches that use half of the disk's time.
+    /// Small batches, each followed by a pause that is as long as the batch took.
     case prompt
     /// Large batches without pauses.
     case immediate
@@ -16,29 +16,43 @@ public enum FlushPace: Comparable, Sendable {
     static let smallBatchSize = 16
     /// The number of logs that all event loops together flush in one large batch. Each log opens a few files.
     static let largeBatchSize = 500
-    /// The longest pause after a fast batch.
-    static let pauseMax = Duration.milliseconds(100)
-    /// The longest time that the pauses of one pass over all logs may take. The kernel writes pages that have been
-    /// dirty for 30 seconds in one burst, so a pass must be faster.
-    static let passDuration = Duration.seconds(12)
+    /// The interval between the batches of a relaxed pass over few logs.
+    static let shortInterval = Duration.milliseconds(100)
+    /// The interval between the batches of a relaxed pass over at least `manyLogs` logs. Each batch commits the file
+    /// system's own journal, which writes the inode of every segment that has received an append since the previous
+    /// commit. With many logs, these inodes cost more writes than the records do.
+    static let longInterval = Duration.milliseconds(300)
+    static let manyLogs = 256
+    /// The longest time that the intervals of one relaxed pass may take together.
+    static let passDuration = Duration.seconds(25)
 
     /// Returns the number of logs that one of `loopCount` event loops flushes together.
     public func batchSize(loopCount: Int) -> Int {
         max(1, (self == .immediate ? Self.largeBatchSize : Self.smallBatchSize) / loopCount)
     }
 
-    /// Returns the pause after a batch.
+    /// Returns the pause after a batch that has ended at `now`.
+    ///
+    /// A relaxed pass starts its batches at multiples of its interval. The batches of all event loops therefore start
+    /// together, and share one commit of the file system's journal.
     ///
     /// - Parameters:
     ///   - syncTime: The time that the batch's syncs took.
     ///   - logCount: The number of logs in this event loop's pass, including the logs that it has flushed.
-    public func pause(after syncTime: Duration, logCount: Int, loopCount: Int) -> Duration {
+    public func pause(after syncTime: Duration, logCount: Int, loopCount: Int, now: Instant)
+        -> Duration
+    {
         switch self {
         case .immediate: return .zero
         case .prompt: return syncTime
         case .relaxed:
             let batchCount = max(1, logCount / batchSize(loopCount: loopCount))
-            return max(syncTime, min(Self.pauseMax, Self.passDuration / batchCount))
+            var interval =
+                logCount * loopCount < Self.manyLogs ? Self.shortInterval : Self.longInterval
+            // Halving keeps the event loops aligned although their numbers of logs differ.
+            while interval * batchCount > Self.passDuration { interval /= 2 }
+            let step = max(interval.inNanoseconds, 1)
+            return syncTime + .nanoseconds(step - (now + syncTime).nanoseconds % step)
         }
     }
 }

@@ -48,10 +48,13 @@ public struct JournalEntry: Hashable, Sendable {
     /// The size in bytes of all fields other than the topic name and the batches.
     private static let fixedSize = 78
 
-    /// The number of bytes that `encode` writes.
-    public var encodedSize: Int {
-        Self.fixedSize + source.partition.topic.utf8.count + batches.count
+    /// Returns the number of bytes that precede the batches in an encoded entry of `partition`.
+    public static func headerSize(for partition: TopicPartition) -> Int {
+        fixedSize + partition.topic.utf8.count
     }
+
+    /// The number of bytes that `encode` writes.
+    public var encodedSize: Int { Self.headerSize(for: source.partition) + batches.count }
 
     public func encode(to writer: inout ByteWriter) {
         writer.integer(source.logID.high)

@@ -2,9 +2,10 @@ public import Bytes
 
 /// The format of a group, which holds the entries of one sync.
 ///
-///     checksum: UInt32 | position: Int64 | size of the entries: UInt32 | entries | zeros up to a multiple of 4 KiB
+///     checksum: UInt32 | position: Int64 | size of the entries: UInt32 | entries
 ///
-/// The CRC-32C starts from the journal's salt, and covers the other fields and the entries. A group from an earlier
+/// These bytes are stored in `JournalSector`s, followed by unused sectors up to a multiple of 4 KiB. The checksum is a
+/// CRC-32C that starts from the journal's salt, and covers the other fields and the entries. A group from an earlier
 /// pass over the ring has a lower position, and a group of an earlier process has another salt.
 public enum JournalGroup {
     static let headerSize = 16
@@ -12,9 +13,20 @@ public enum JournalGroup {
     static let sizeMax = 1 << 20
 
     /// Returns the size in bytes of a group whose entries have `entryBytes` bytes.
-    static func size(entryBytes: Int) -> Int {
-        let block = JournalHeader.blockSize
-        return (headerSize + entryBytes + block - 1) / block * block
+    ///
+    /// - Parameter hasSectorChecksums: The value of `JournalHeader.hasSectorChecksums`.
+    static func size(entryBytes: Int, hasSectorChecksums: Bool = true) -> Int {
+        let blockPayload = hasSectorChecksums ? blockPayloadSize : JournalHeader.blockSize
+        return (headerSize + entryBytes + blockPayload - 1) / blockPayload * JournalHeader.blockSize
+    }
+
+    /// Returns the number of bytes of entries that fit into a group of at most `size` bytes.
+    static func entryBytesMax(inGroupOfSize size: Int) -> Int {
+        size / JournalHeader.blockSize * blockPayloadSize - headerSize
+    }
+
+    private static var blockPayloadSize: Int {
+        JournalHeader.blockSize / JournalSector.size * JournalSector.payloadSize
     }
 
     /// Encodes a group.
@@ -26,27 +38,34 @@ public enum JournalGroup {
         let count = entries.reduce(0) { $0 + $1.count }
         let size = size(entryBytes: count)
         var writer = ByteWriter(capacity: size)
-        writer.integer(0 as UInt32)
-        writer.integer(Int64(position))
-        writer.integer(UInt32(count))
-        for part in entries { writer.bytes(part) }
-        writer.zeros(size - headerSize - count)
+        writer.uint32(0)
+        writer.int64(Int64(position))
+        writer.uint32(UInt32(count))
+        for part in entries { JournalSector.append(part, to: &writer) }
+        let usedBytes = writer.count
+        writer.zeros(size - usedBytes)
         let group = writer.finish()
-        group.overwrite(group.crc32c(4..<headerSize + count, from: salt), at: 0)
+        let checksum = entries.reduce(group.crc32c(4..<headerSize, from: salt)) {
+            $1.crc32c(0..<$1.count, from: $0)
+        }
+        group.overwrite(checksum, at: 0)
+        JournalSector.storeChecksums(in: group, usedBytes: usedBytes)
         return group
     }
 
-    /// Returns the size of the group that starts with `prefix`, or nil if `prefix` is not the start of a group that
-    /// was written at `position`.
-    static func size(ofGroupStartingWith prefix: SharedBytes, at position: Int) -> Int? {
+    /// Returns the number of bytes of entries in the group that starts with `prefix`. Returns nil if `prefix` is not
+    /// the start of a group that was written at `position`.
+    static func entryBytes(ofGroupStartingWith prefix: SharedBytes, at position: Int) -> Int? {
         guard prefix.count >= headerSize, prefix.integer(at: 4) == Int64(position) else {
             return nil
         }
         let count = Int(prefix.integer(at: 12) as UInt32)
-        return (1...sizeMax - headerSize).contains(count) ? size(entryBytes: count) : nil
+        return (1...sizeMax - headerSize).contains(count) ? count : nil
     }
 
     /// Returns the entries of a group, or nil if the group is torn, corrupt or from another process.
+    ///
+    /// - Parameter group: The bytes of the group without the checksums of its sectors.
     static func entries(of group: SharedBytes, salt: UInt32) -> [JournalEntry]? {
         guard group.count >= headerSize else { return nil }
         let end = headerSize + Int(group.integer(at: 12) as UInt32)

@@ -3,7 +3,7 @@ public import Bytes
 /// The contents of the journal's header, which describes the ring buffer that follows it in the file.
 ///
 /// A *position* counts the bytes of all groups that were written with this salt, so it never repeats. The position
-/// modulo the capacity is the place in the ring.
+/// modulo the capacity is the byte offset in the ring.
 public struct JournalHeader: Hashable, Sendable {
     /// The size in bytes of the file's header area, and the unit to which groups are padded. A write of whole pages
     /// never makes the kernel read from the disk.
@@ -13,13 +13,16 @@ public struct JournalHeader: Hashable, Sendable {
     /// The largest capacity in bytes.
     public static let capacityMax = 1 << 32
 
-    /// The random seed of the groups' checksums. It invalidates the groups of earlier processes, and prevents the
-    /// records of a client from passing as a group.
+    /// The random seed of the groups' checksums. The salt invalidates the groups of earlier processes, and prevents a
+    /// client from writing records that replay would mistake for a group.
     public var salt: UInt32
     /// The size of the ring in bytes. It is a multiple of `blockSize`, and zero if the journal is disabled.
     public private(set) var capacity: Int
     /// The position of the first live group. All earlier groups are released.
     public var firstLive = 0
+    /// False for the journal of an earlier Martlet version, which stored its groups without `JournalSector`s. Such a
+    /// journal is replayed, but never written.
+    var hasSectorChecksums = true
 
     /// Creates the header of an empty journal whose ring has at most `capacity` bytes.
     public init(salt: UInt32, capacity: Int) {
@@ -30,33 +33,35 @@ public struct JournalHeader: Hashable, Sendable {
 
     /// Decodes the fields that `encoded` has written. Returns nil if a field is out of range.
     public init?(decoding bytes: SharedBytes) {
-        guard bytes.count >= 20 else { return nil }
+        guard bytes.count >= 21 else { return nil }
         let (capacity, firstLive) = (bytes.integer(at: 4) as Int64, bytes.integer(at: 12) as Int64)
         self.init(salt: bytes.integer(at: 0), capacity: Int(capacity))
         guard self.capacity == capacity, (0..<1 << 62).contains(firstLive),
             firstLive.isMultiple(of: Int64(Self.blockSize))
         else { return nil }
         self.firstLive = Int(firstLive)
+        hasSectorChecksums = bytes[20] != 0
     }
 
     public var encoded: SharedBytes {
-        var writer = ByteWriter(capacity: 20)
+        var writer = ByteWriter(capacity: 21)
         writer.integer(salt)
         writer.integer(Int64(capacity))
         writer.integer(Int64(firstLive))
+        writer.bool(hasSectorChecksums)
         return writer.finish()
     }
 
     /// The size in bytes that the file has once the ring has wrapped.
     public var fileSizeMax: Int { Self.blockSize + capacity }
 
-    /// Returns the byte ranges of the file that hold `count` bytes from `position` on. There are two ranges if the
-    /// bytes wrap around the end of the ring.
-    public func fileRanges(at position: Int, count: Int) -> [Range<Int>] {
+    /// Returns the byte ranges of the file that hold `count` bytes from `position` on. The second range is empty unless
+    /// the bytes wrap around the end of the ring.
+    public func fileRanges(at position: Int, count: Int) -> (first: Range<Int>, wrapped: Range<Int>)
+    {
         precondition(count <= capacity, "a range must fit in the ring")
         let start = Self.blockSize + position % capacity
         let first = min(count, fileSizeMax - start)
-        guard first < count else { return [start..<start + count] }
-        return [start..<fileSizeMax, Self.blockSize..<Self.blockSize + count - first]
+        return (start..<start + first, Self.blockSize..<Self.blockSize + count - first)
     }
 }

@@ -3,7 +3,8 @@ public import Bytes
 /// A cursor over the live groups of a journal. It distinguishes the journal's end from damage.
 ///
 /// The broker writes a group only after the previous group was synced, so only the newest group can be torn. An invalid
-/// group that is followed by a valid group is therefore damage.
+/// group is therefore damage if a valid group follows it. An invalid group is also damage if it has a corrupt sector,
+/// because a power loss cannot tear a sector.
 public struct JournalScanner: Sendable {
     /// The number of bytes after an invalid group in which the scanner searches for a valid group.
     static let searchBytes = 4 << 20
@@ -17,7 +18,7 @@ public struct JournalScanner: Sendable {
     public let header: JournalHeader
     /// The position after the last valid group.
     private var end: Int
-    /// True if the scanner has skipped invalid groups, whose entries are lost.
+    /// True if the scanner has found a damaged group, whose entries are lost.
     public private(set) var isDamaged = false
 
     /// - Parameter position: The position of a live group at which to start. The default is the first live group.
@@ -40,25 +41,41 @@ public struct JournalScanner: Sendable {
         let ringEnd = header.firstLive + header.capacity
         let searchEnd = min(ringEnd, end + 1 + (searchesPastDamage ? Self.searchBytes : 0))
         for position in stride(from: end, to: searchEnd, by: JournalHeader.blockSize) {
-            let prefix = try read(
-                header.fileRanges(at: position, count: JournalGroup.headerSize)[0])
-            // The file grows with the first pass over the ring, so no group follows its end.
-            guard !prefix.isEmpty else { return nil }
-            guard let size = JournalGroup.size(ofGroupStartingWith: prefix, at: position),
+            var sectors = try readRing(at: position, count: JournalSector.size, read)
+            // The file grows with the first pass over the ring, so no group follows the end of the file.
+            guard !sectors.isEmpty else { return nil }
+            if let size = size(ofGroupStartingWith: sectors, at: position),
                 position + size <= ringEnd
-            else { continue }
-            var parts: [SharedBytes] = []
-            for range in header.fileRanges(at: position, count: size) {
-                parts.append(try read(range))
+            {
+                sectors = try readRing(at: position, count: size, read)
+                let group = header.hasSectorChecksums ? JournalSector.payload(of: sectors) : sectors
+                if let entries = JournalGroup.entries(of: group, salt: header.salt) {
+                    if position > end { isDamaged = true }
+                    end = position + size
+                    return Group(position: position, entries: entries)
+                }
             }
-            guard
-                let entries = JournalGroup.entries(
-                    of: SharedBytes(joining: parts), salt: header.salt)
-            else { continue }
-            if position > end { isDamaged = true }
-            end = position + size
-            return Group(position: position, entries: entries)
+            if position == end, header.hasSectorChecksums,
+                JournalSector.containsCorruptSector(sectors)
+            {
+                isDamaged = true
+            }
         }
         return nil
+    }
+
+    private func size(ofGroupStartingWith sector: SharedBytes, at position: Int) -> Int? {
+        JournalGroup.entryBytes(ofGroupStartingWith: sector, at: position).map {
+            JournalGroup.size(entryBytes: $0, hasSectorChecksums: header.hasSectorChecksums)
+        }
+    }
+
+    private func readRing<Failure: Error>(
+        at position: Int, count: Int, _ read: (Range<Int>) throws(Failure) -> SharedBytes
+    ) throws(Failure) -> SharedBytes {
+        let ranges = header.fileRanges(at: position, count: count)
+        let first = try read(ranges.first)
+        guard !ranges.wrapped.isEmpty else { return first }
+        return SharedBytes(joining: [first, try read(ranges.wrapped)])
     }
 }

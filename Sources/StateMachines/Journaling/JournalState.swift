@@ -2,7 +2,10 @@ public import Bytes
 public import Model
 
 /// The state machine of one log directory's journal. It collects commits into groups, places the groups in the ring,
-/// and starts the rounds that release them (decision 0346).
+/// and starts the rounds that release the groups (decision 0346).
+///
+/// A *commit* holds the entries that one event loop submits together. A *group* holds the commits of one sync. A
+/// *round* flushes the segments of all logs that have entries, after which the journal can reuse the groups' space.
 ///
 /// One write, with its sync, is in flight at a time. Commits complete in the order in which they were submitted.
 ///
@@ -10,13 +13,11 @@ public import Model
 public struct JournalState: Sendable {
     /// A log's commit is journaled only if it has fewer bytes. A larger commit is not worth writing twice.
     public static let commitBytesLimit = 64 << 10
-    /// The limit on the bytes of the commits that wait for their group.
-    static let waitingBytesMax = 16 << 20
-    /// The number of bytes by which the file grows during the first pass over the ring. Only a sync after the file has
-    /// grown writes file metadata.
-    static let growthBytes = 1 << 20
+    /// The smallest and the largest number of bytes by which the file grows during the first pass over the ring. A sync
+    /// after the file has grown also commits the file system's own journal, so a busy journal grows in large steps.
+    static let growthBytes = (min: 1 << 20, max: 4 << 20)
     /// The age of the oldest live group at which a round starts.
-    static let roundInterval = Duration.seconds(15)
+    public static let roundInterval = Duration.seconds(30)
     /// The delay before the next round if a round has released nothing, because the disk was full.
     static let roundRetryBackoff = Duration.seconds(1)
     /// A sync that takes this long indicates that the disk limits its writes per second.
@@ -40,7 +41,7 @@ public struct JournalState: Sendable {
     public enum Effect: Hashable, Sendable {
         /// Write and sync the file, and then call `writeSynced`, `writeFoundNoSpace` or `close`.
         case write(Write)
-        /// Complete the oldest `count` commits. If they are not durable, their logs must sync their segments.
+        /// Complete the oldest `count` commits. If the commits are not durable, their logs must sync their segments.
         case complete(count: Int, isDurable: Bool)
         /// Call `wake` at this time.
         case wake(at: Instant)
@@ -50,8 +51,8 @@ public struct JournalState: Sendable {
         case drained(isEmpty: Bool)
     }
 
-    /// The progress of a round: `idle` → `flushing` → `flushed` → `releasing` → `idle`. A full disk leads back to
-    /// `idle`.
+    /// The progress of a round: `idle` → `flushing` → `flushed` → `releasing` → `idle`. A round that fails on a full
+    /// disk returns to `idle`.
     private enum Round: Hashable {
         case idle
         /// The logs are being flushed. Each `end` is the position up to which the round releases groups.
@@ -72,11 +73,15 @@ public struct JournalState: Sendable {
 
     /// The header that is on disk.
     public private(set) var header: JournalHeader
-    private var fileSize: Int
+    /// The size in bytes of the largest commit that `submit` accepts. Such a commit fills a group.
+    public let commitBytesMax: Int
+    /// The limit on the bytes of the commits that wait for their group.
+    private let waitingBytesMax: Int
+    private var fileSize = JournalHeader.blockSize
     /// The position after the newest synced group.
     private var syncedEnd: Int
     private var waiting: [SharedBytes] = []
-    /// The ring space that the waiting commits would need if each of them became a group.
+    /// The ring space that the waiting commits would need if each commit became its own group.
     private var reservedBytes = 0
     private var inFlight: WriteInFlight?
     private var earliestWrite = Instant.zero
@@ -91,10 +96,15 @@ public struct JournalState: Sendable {
     public private(set) var isClosed = false
 
     /// Creates the state of an empty journal whose header has been synced.
-    public init(header: JournalHeader, fileSize: Int) {
+    ///
+    /// - Parameter memoryBytes: The memory budget for the commits that are waiting or being written.
+    public init(header: JournalHeader, memoryBytes: Int) {
         precondition(header.capacity > 0, "a disabled journal has no state")
         self.header = header
-        self.fileSize = fileSize
+        // The commits of the group in flight and their encoded copy each use at most a quarter of the budget.
+        waitingBytesMax = max(memoryBytes, JournalHeader.capacityMin) / 2
+        commitBytesMax = JournalGroup.entryBytesMax(
+            inGroupOfSize: min(JournalGroup.sizeMax, header.capacity / 4, waitingBytesMax / 2))
         syncedEnd = header.firstLive
     }
 
@@ -103,24 +113,17 @@ public struct JournalState: Sendable {
     /// The bytes of the ring that synced groups occupy until they are released.
     public var liveBytes: Int { syncedEnd - header.firstLive }
 
-    /// The largest commit in bytes that `submit` accepts. Such a commit fills a group.
-    public var commitBytesMax: Int {
-        let block = JournalHeader.blockSize
-        return min(JournalGroup.sizeMax, header.capacity / 4 / block * block)
-            - JournalGroup.headerSize
-    }
-
     /// The pace at which the logs must be flushed so that the ring does not fill.
     public var pace: FlushPace {
         if isDraining || usedBytes >= header.capacity / 4 * 3 { return .immediate }
-        return usedBytes >= header.capacity / 2 ? .prompt : .relaxed
+        return usedBytes >= header.capacity / 8 * 5 ? .prompt : .relaxed
     }
 
     /// Returns true if `submit` accepts a commit of `count` bytes.
-    func hasRoom(for count: Int) -> Bool {
+    func canAcceptCommit(ofSize count: Int) -> Bool {
         let size = JournalGroup.size(entryBytes: count)
         return !isClosed && !isDraining && count <= commitBytesMax
-            && reservedBytes + size <= Self.waitingBytesMax && usedBytes + size <= header.capacity
+            && reservedBytes + size <= waitingBytesMax && usedBytes + size <= header.capacity
     }
 
     private var usedBytes: Int { (inFlight?.end ?? syncedEnd) - header.firstLive + reservedBytes }
@@ -131,7 +134,7 @@ public struct JournalState: Sendable {
     /// sync their segments, so that no producer waits for space in the journal.
     public mutating func submit(_ commit: SharedBytes, now: Instant) -> [Effect]? {
         precondition(!commit.isEmpty, "a commit must have an entry")
-        guard hasRoom(for: commit.count) else { return nil }
+        guard canAcceptCommit(ofSize: commit.count) else { return nil }
         waiting.append(commit)
         reservedBytes += JournalGroup.size(entryBytes: commit.count)
         return advance(now)
@@ -145,7 +148,7 @@ public struct JournalState: Sendable {
         if now < spacedUntil { earliestWrite = write.began + Self.syncSpacing }
         guard write.commitCount > 0 else { return advance(now) }
         roundDue = roundDue ?? now + Self.roundInterval
-        return [.complete(count: write.commitCount, isDurable: true)] + advance(now)
+        return advance(now, after: [.complete(count: write.commitCount, isDurable: true)])
     }
 
     /// Handles a write that failed because the disk is full. The next group takes the position of the failed group.
@@ -156,7 +159,7 @@ public struct JournalState: Sendable {
             write.commitCount > 0
             ? [Effect.complete(count: write.commitCount, isDurable: false)] : []
         if case .releasing = round { effects += roundFailed(now) }
-        return effects + advance(now)
+        return advance(now, after: effects)
     }
 
     /// Handles the end of a `flushLogs` effect.
@@ -164,7 +167,7 @@ public struct JournalState: Sendable {
     /// - Parameter isFlushed: False if a log could not be flushed. The round then releases nothing.
     public mutating func roundFinished(isFlushed: Bool, now: Instant) -> [Effect] {
         guard case .flushing(let end) = round else { return [] }
-        guard isFlushed else { return roundFailed(now) + advance(now) }
+        guard isFlushed else { return advance(now, after: roundFailed(now)) }
         round = .flushed(end: end)
         return advance(now)
     }
@@ -199,9 +202,12 @@ public struct JournalState: Sendable {
 
     // MARK: Decisions
 
-    private mutating func advance(_ now: Instant) -> [Effect] {
-        guard !isClosed else { return [] }
-        var effects: [Effect] = []
+    /// Starts the write and the round that are due, and appends their effects to the `earlier` effects of this event.
+    private mutating func advance(_ now: Instant, after earlier: consuming [Effect] = [])
+        -> [Effect]
+    {
+        var effects = earlier
+        guard !isClosed else { return effects }
         startWriteIfDue(now, &effects)
         startRoundIfDue(now, &effects)
         if isDraining, usedBytes == 0, inFlight == nil {
@@ -229,7 +235,7 @@ public struct JournalState: Sendable {
             end += JournalGroup.size(entryBytes: write.commits.reduce(0) { $0 + $1.count })
         }
         if min(header.fileSizeMax, JournalHeader.blockSize + end) > fileSize {
-            let step = Self.growthBytes
+            let step = end > Self.growthBytes.max ? Self.growthBytes.max : Self.growthBytes.min
             let grown = JournalHeader.blockSize + (end + step - 1) / step * step
             write.growth = fileSize..<min(header.fileSizeMax, grown)
         }
@@ -247,13 +253,15 @@ public struct JournalState: Sendable {
             reservedBytes -= JournalGroup.size(entryBytes: waiting[count].count)
             count += 1
         }
+        guard count < waiting.count else { return exchange(&waiting, with: []) }
         defer { waiting.removeFirst(count) }
         return Array(waiting[..<count])
     }
 
     private mutating func startRoundIfDue(_ now: Instant, _ effects: inout [Effect]) {
         guard round == .idle, let due = roundDue else { return }
-        let start = max(earliestRound, pace == .relaxed ? due : now)
+        let isUrgent = isDraining || usedBytes >= header.capacity / 2
+        let start = max(earliestRound, isUrgent ? now : due)
         guard start <= now else { return requestWake(at: start, &effects) }
         (round, roundDue) = (.flushing(end: syncedEnd), nil)
         effects.append(.flushLogs)

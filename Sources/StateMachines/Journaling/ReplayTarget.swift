@@ -8,8 +8,8 @@ public struct ReplayTarget: Hashable, Sendable {
         /// The log has truncated or synced the entry's batches. Writing them could undo a truncation, a compaction or
         /// a retention.
         case ignore
-        /// Write the entry's batches to the segment, except their first `syncedBytes` bytes. Identical bytes are
-        /// written too, because a failed sync can leave them only in the page cache.
+        /// Write the entry's batches to the segment, except their first `syncedBytes` bytes. Replay also writes
+        /// bytes that the segment seems to have, because a failed sync can leave those bytes only in the page cache.
         case write(syncedBytes: Int)
         /// The log was replaced by a copy from before a truncation, so the entry does not fit it.
         case setAside

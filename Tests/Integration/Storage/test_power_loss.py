@@ -316,6 +316,30 @@ class JournalPowerLoss(unittest.TestCase):
         check(self.cluster.bootstrap, [load])
         self.assertEqual(self.node.tail(1_000_000).count("journalReplayed"), replays)
 
+    def test_replay_on_a_full_disk_uses_the_disk_reserve(self):
+        load = self.begin()
+        self.wait_for_journaled_commits(load)
+        load.stop()
+        # These records need more than the quarter of the reserve that every startup on a full disk releases.
+        self.cluster.create_topic("large", 8)
+        producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        for _ in range(30):
+            for partition in range(8):
+                producer.produce("large", bytes(50_000), partition=partition)
+            self.assertEqual(producer.flush(30), 0)
+
+        def sizes():
+            return [os.path.getsize(f"{self.disk.directory}/large-{n}/{0:020}.log") for n in range(8)]
+
+        acknowledged = sizes()
+        self.lose_power()
+        self.disk.fill()
+        self.restart()
+        self.assertEqual(sizes(), acknowledged)
+        self.assertNotRegex(self.node.tail(1_000_000), r"journalIncomplete|logCorrupt")
+        self.disk.free_space()
+        check(self.cluster.bootstrap, [load])
+
     def test_a_journal_that_is_missing_after_power_loss_is_reported(self):
         load = self.begin()
         self.wait_for_journaled_commits(load)

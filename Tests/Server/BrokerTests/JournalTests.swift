@@ -213,6 +213,20 @@ struct JournalTests {
         #expect(counts == [16, 32, 40])
     }
 
+    @Test func `the periodic checkpoint releases the journal without syncing a log twice`() throws {
+        let broker = try JournaledBroker()
+        broker.loop.run(.seconds(59))
+        try broker.write()
+        let segmentSyncs = Mutex(0)
+        broker.disk.fault = { operation, path in
+            if operation == "sync", path.hasSuffix(".log") { segmentSyncs.withLock { $0 += 1 } }
+            return nil
+        }
+        broker.loop.run(.seconds(2))
+        let count = segmentSyncs.withLock { $0 }
+        #expect(broker.handle.journal?.liveBytes == 0 && count == 1)
+    }
+
     @Test func `a round syncs a log that was renamed after its commit`() throws {
         let broker = try JournaledBroker()
         try broker.write("first")
@@ -341,16 +355,18 @@ struct JournalTests {
         #expect(try broker.values() == ["different"])
     }
 
-    @Test(arguments: [(1, true), (2, false)])
-    func `a corrupt group makes the logs incomplete unless it is the newest group`(
-        group: Int, isLoss: Bool
-    ) throws {
+    @Test(arguments: [1, 2])
+    func `a corrupt group makes the logs incomplete, also if it is the newest group`(group: Int)
+        throws
+    {
         let broker = try JournaledBroker()
         for _ in 0..<2 { try broker.write() }
         broker.disk.crash(keepEverything: true)
         try broker.disk.open("/data/\(JournalFile.name)", .readWrite).write(
             [[0xFF]], at: Int64(group * 4_096 + 20))
-        #expect(try broker.recover().log.health.isIncomplete == isLoss)
+        #expect(try broker.recover().log.health.isIncomplete)
+        try JournalFile.releaseAllGroups(in: "/data", salt: 1, on: broker.disk)
+        #expect(try broker.recover().journal.problem == nil)
     }
 
     @Test

@@ -22,6 +22,7 @@ struct MemoryPlanTests {
             2 * plan.requestBytes, 5 * plan.peerRequestBytes, plan.responseBytes,
             plan.fileBufferBytes,
             plan.replicaFetchBytes, plan.decompressedBytesMax, plan.cleanerBytes,
+            4 * plan.journalBytes(directoryCount: 4),
             plan.fetchSessionPartitionsMax * MemoryPlan.bytesPerSessionPartition,
             plan.connectionsMax * MemoryPlan.bytesPerConnection,
         ]

@@ -43,7 +43,8 @@ struct JournalImage {
     ) -> Int {
         let group = JournalGroup.encode(commits, at: position, salt: header.salt).array
         var taken = 0
-        for range in header.fileRanges(at: position, count: group.count) {
+        let ranges = header.fileRanges(at: position, count: group.count)
+        for range in [ranges.first, ranges.wrapped] {
             bytes += [UInt8](repeating: 0, count: max(0, range.upperBound - bytes.count))
             for start in stride(from: range.lowerBound, to: range.upperBound, by: 512) {
                 if keepsSector() {

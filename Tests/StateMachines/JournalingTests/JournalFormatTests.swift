@@ -27,17 +27,18 @@ struct JournalFormatTests {
         ]
         let group = JournalGroup.encode(entries.map(\.encoded), at: 8_192, salt: 1)
         #expect(group.count == 8_192)
-        #expect(JournalGroup.entries(of: group, salt: 1) == entries)
+        #expect(JournalGroup.entries(of: JournalSector.payload(of: group), salt: 1) == entries)
         #expect(entries.allSatisfy { $0.encodedSize == $0.encoded.count })
     }
 
-    @Test func `a group with any flipped byte is not replayed`() {
-        let intact = journal(of: 0..<1)
-        let used = JournalGroup.headerSize + JournalEntry.sample().encodedSize
-        for index in 0..<used {
+    @Test func `the newest group counts as damaged and is not replayed if any byte is flipped`() {
+        let intact = journal(of: 0..<1, size: 600)
+        // The first sector's checksum is among these bytes. A flip in that checksum alone loses no entry.
+        let used = JournalGroup.headerSize + JournalEntry.sample(size: 600).encodedSize + 4
+        for index in 0..<used where index % JournalSector.size < JournalSector.payloadSize {
             var image = intact
             image.bytes[JournalHeader.blockSize + index] ^= 0x40
-            #expect(image.scan().offsets.isEmpty, "byte \(index)")
+            #expect(image.scan() == ([], true), "byte \(index)")
         }
     }
 
@@ -58,14 +59,27 @@ struct JournalFormatTests {
         #expect(journal(of: 0..<7, size: 9_000).scan() == ([2, 3, 4, 5, 6], false))
     }
 
-    @Test func `an invalid group is damage only if a valid group follows it`() {
+    @Test func `a group with a missing sector is damage only if a valid group follows it`() {
         for (corrupt, offsets, isDamaged) in [
             (0, [1, 2], true), (1, [0, 2], true), (2, [0, 1], false),
         ] {
             var image = journal(of: 0..<3)
-            image.bytes[JournalHeader.blockSize * (1 + corrupt) + 50] ^= 1
+            let start = JournalHeader.blockSize * (1 + corrupt)
+            for index in start..<start + JournalSector.size { image.bytes[index] = 0 }
             #expect(image.scan() == (offsets.map(Int64.init), isDamaged), "group \(corrupt)")
         }
+    }
+
+    @Test func `the journal of an earlier version without sector checksums is replayed`() {
+        var image = JournalImage()
+        image.header.hasSectorChecksums = false
+        for offset in 0..<2 {
+            // Without sector checksums, this entry fills exactly one block.
+            let entry = JournalEntry.sample(offset: Int64(offset), size: 3_996).encoded
+            let group = JournalGroup.encode([entry], at: offset * 4_096, salt: image.header.salt)
+            image.bytes += JournalSector.payload(of: group)[0..<4_096].array
+        }
+        #expect(image.scan() == ([0, 1], false))
     }
 
     @Test func `an entry whose topic name could leave the log directory is invalid`() {

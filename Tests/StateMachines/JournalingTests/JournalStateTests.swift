@@ -11,7 +11,7 @@ struct JournalStateTests {
 
     private func makeState(capacity: Int = JournalHeader.capacityMin) -> JournalState {
         JournalState(
-            header: JournalHeader(salt: 77, capacity: capacity), fileSize: JournalHeader.blockSize)
+            header: JournalHeader(salt: 77, capacity: capacity), memoryBytes: 16 << 20)
     }
 
     private func write(in effects: [JournalState.Effect]?) -> JournalState.Write? {
@@ -29,16 +29,16 @@ struct JournalStateTests {
     }
 
     @Test func `the file grows in steps and only during the first pass over the ring`() {
-        var state = makeState(capacity: 3 << 19)
+        var state = makeState(capacity: 9 << 20)
         var growths: [Range<Int>] = []
-        for _ in 0..<1_000 {
+        for _ in 0..<3_000 {
             growths += write(in: state.submit(Self.commit, now: start)).map { [$0.growth] } ?? []
             guard state.writeSynced(now: start).contains(.flushLogs) else { continue }
             _ = state.roundFinished(isFlushed: true, now: start)
             _ = state.writeSynced(now: start)
         }
         let ends = growths.filter { !$0.isEmpty }.map { $0.upperBound - JournalHeader.blockSize }
-        #expect(ends == [1 << 20, 3 << 19])
+        #expect(ends == [1, 2, 3, 4, 8, 9].map { $0 << 20 })
     }
 
     @Test func `syncs are spaced only for a while after a slow sync`() {
@@ -87,16 +87,19 @@ struct JournalStateTests {
         let counts = [FlushPace.relaxed, .prompt, .immediate].map { pace in
             paces.count { $0 == pace }
         }
-        #expect(counts == [7, 4, 5])
-        #expect(!state.hasRoom(for: 1))
+        #expect(counts == [9, 2, 5])
+        #expect(!state.canAcceptCommit(ofSize: 1))
     }
 
-    @Test func `the journal rejects commits beyond the limit on waiting bytes`() {
-        var state = makeState(capacity: 256 << 20)
+    @Test(arguments: [200_000, 3 << 20, 16 << 20])
+    func `the journal rejects commits that would exceed its memory budget`(budget: Int) {
+        var state = JournalState(
+            header: JournalHeader(salt: 77, capacity: 256 << 20), memoryBytes: budget)
         let commit = SharedBytes([UInt8](repeating: 1, count: state.commitBytesMax))
-        var count = 0
-        while state.submit(commit, now: start) != nil { count += 1 }
-        #expect(count == 1 + JournalState.waitingBytesMax / JournalGroup.sizeMax)
+        // The journal also holds the encoded copy of the group in flight.
+        var usedBytes = JournalGroup.size(entryBytes: commit.count)
+        while state.submit(commit, now: start) != nil { usedBytes += commit.count }
+        #expect((budget / 2...budget).contains(usedBytes))
     }
 
     @Test func `closing fails the pending commits and a pending drain`() {
@@ -110,10 +113,19 @@ struct JournalStateTests {
     @Test func `a relaxed pass over any number of logs pauses for a limited time`() {
         for (logs, loops) in [(6, 1), (1_000, 2), (10_000, 2), (200_000, 64)] {
             let (pace, share) = (FlushPace.relaxed, max(1, logs / loops))
-            let pause = pace.pause(after: .zero, logCount: share, loopCount: loops)
+            let pause = pace.pause(after: .zero, logCount: share, loopCount: loops, now: .zero)
             let total = pause * (share / pace.batchSize(loopCount: loops))
             #expect(pause > .zero && total <= FlushPace.passDuration, "\(logs) logs")
         }
+    }
+
+    @Test func `event loops with different batch times start their next batch together`() {
+        let starts = [(logs: 490, ms: 3), (logs: 510, ms: 40)].map { loop in
+            let (syncTime, pace) = (Duration.milliseconds(loop.ms), FlushPace.relaxed)
+            let now = start + syncTime
+            return now + pace.pause(after: syncTime, logCount: loop.logs, loopCount: 2, now: now)
+        }
+        #expect(starts[0] == starts[1])
     }
 
     @Test(arguments: 0..<20 as Range<UInt64>)
@@ -146,7 +158,7 @@ private struct JournalModel {
 
     init(seed: UInt64) {
         random = PRNG(seed: seed)
-        state = JournalState(header: image.header, fileSize: image.bytes.count)
+        state = JournalState(header: image.header, memoryBytes: 16 << 20)
     }
 
     mutating func step(hasFaults: Bool = true) {

@@ -37,22 +37,44 @@ public final class Journal: Sendable {
         let completion: Completion
     }
 
-    /// An effect together with the protected values that its execution needs.
-    private enum Step {
-        case write(JournalState.Write, to: any File, JournalHeader, headerBlock: SharedBytes?)
-        case complete([Waiter], succeeded: Bool)
-        case wake(at: Instant)
-        case flushLogs(Owner)
+    /// A write together with the protected values that its execution needs.
+    private struct PreparedWrite {
+        let write: JournalState.Write
+        let header: JournalHeader
+        let headerBlock: SharedBytes?
+        /// A list that contains only the journal's file.
+        let files: [any File]
+    }
+
+    /// The effects of one event, which the journal performs after it has released its lock.
+    private struct Work {
+        var write: PreparedWrite?
+        var durableCommits: [Waiter] = []
+        /// The commits and drains that have failed.
+        var failed: [Waiter] = []
+        var finishedDrains: [Waiter] = []
+        var wakeTimes: [Instant] = []
+        /// The owner that must flush the logs, if a round starts.
+        var roundOwner: Owner?
     }
 
     private struct Protected {
         var state: JournalState?
         var file: JournalFile?
+        /// The journal's file as the argument for the flusher, so that a sync allocates no list.
+        var filesToSync: [any File] = []
         var owner: Owner?
         /// The submitters of the pending commits, oldest first.
         var commits: [Waiter] = []
         var drains: [Waiter] = []
         var isClosed = false
+
+        /// Removes and returns the submitters of the oldest `count` commits.
+        mutating func takeCommits(_ count: Int) -> [Waiter] {
+            guard count < commits.count else { return exchange(&commits, with: []) }
+            defer { commits.removeFirst(count) }
+            return Array(commits[..<count])
+        }
     }
 
     private let directory: String
@@ -88,20 +110,22 @@ public final class Journal: Sendable {
 
     // MARK: Lifecycle
 
-    /// Releases the groups of the previous process, and creates the file if it is missing. Those groups must have been
-    /// replayed and synced. Blocks on disk I/O.
+    /// Releases the groups of the previous process, and creates the file if it is missing. The caller must have
+    /// replayed those groups and synced the segments. Blocks on disk I/O.
     ///
     /// - Parameter capacity: The size of the ring in bytes. If it is too small, the journal stays disabled.
-    public func open(capacity: Int, salt: UInt32) throws(LogError) {
+    /// - Parameter memoryBytes: The memory budget for the pending commits.
+    public func open(capacity: Int, memoryBytes: Int, salt: UInt32) throws(LogError) {
         precondition(!isOpen, "a journal must be opened only once")
         let header = JournalHeader(salt: salt, capacity: capacity)
         let mode = header.capacity > 0 ? OpenMode.create : .readWrite
         guard var file = try JournalFile(in: directory, mode, on: fileSystem) else { return }
-        let size = try onDisk { () throws(FileError) in try file.reset(to: header, on: fileSystem) }
+        try onDisk { () throws(FileError) in try file.reset(to: header, on: fileSystem) }
         guard header.capacity > 0 else { return }
         protected.withLock { protected in
             guard !protected.isClosed else { return }
-            (protected.state, protected.file) = (JournalState(header: header, fileSize: size), file)
+            protected.state = JournalState(header: header, memoryBytes: memoryBytes)
+            (protected.file, protected.filesToSync) = (file, [file.file])
         }
     }
 
@@ -118,25 +142,25 @@ public final class Journal: Sendable {
     /// Releases all groups and closes the journal. The completion's argument is true if no group is live. Call this on
     /// `loop`.
     public func drain(on loop: any EventLoop, completion: @escaping Completion) {
-        let steps = protected.withLock { protected -> [Step] in
+        let work = protected.withLock { protected in
             let waiter = Waiter(loop: loop, completion: completion)
             defer { protected.isClosed = true }
             guard let effects = protected.state?.drain(now: loop.clock) else {
-                return [.complete([waiter], succeeded: true)]
+                return Work(finishedDrains: [waiter])
             }
             protected.drains.append(waiter)
-            return Self.steps(for: effects, &protected)
+            return Self.work(for: effects, &protected)
         }
-        perform(steps, on: loop)
+        perform(work, on: loop)
     }
 
     /// Stops the journal and releases its owner. Live groups stay in the file for the next startup.
     public func close() {
-        let steps = protected.withLock { protected in
+        let work = protected.withLock { protected in
             (protected.isClosed, protected.owner) = (true, nil)
-            return Self.steps(for: protected.state?.close() ?? [], &protected)
+            return Self.work(for: protected.state?.close() ?? [], &protected)
         }
-        for case .complete(let waiters, _) in steps { complete(waiters, succeeded: false) }
+        post(false, to: work.failed)
     }
 
     // MARK: Commits
@@ -150,14 +174,14 @@ public final class Journal: Sendable {
         _ entries: SharedBytes, on loop: any EventLoop, completion: @escaping Completion
     ) -> Bool {
         let now = loop.clock
-        let steps = protected.withLock { protected -> [Step]? in
+        let work = protected.withLock { protected -> Work? in
             guard protected.owner != nil, let effects = protected.state?.submit(entries, now: now)
             else { return nil }
             protected.commits.append(Waiter(loop: loop, completion: completion))
-            return Self.steps(for: effects, &protected)
+            return Self.work(for: effects, &protected)
         }
-        guard let steps else { return false }
-        perform(steps, on: loop)
+        guard let work else { return false }
+        perform(work, on: loop)
         return true
     }
 
@@ -166,69 +190,68 @@ public final class Journal: Sendable {
     private func apply(
         on loop: any EventLoop, _ event: (inout JournalState) -> [JournalState.Effect]
     ) {
-        let steps = protected.withLock { protected -> [Step] in
-            guard protected.state != nil else { return [] }
-            return Self.steps(for: event(&protected.state!), &protected)
+        let work = protected.withLock { protected in
+            guard protected.state != nil else { return Work() }
+            return Self.work(for: event(&protected.state!), &protected)
         }
-        perform(steps, on: loop)
+        perform(work, on: loop)
     }
 
-    private static func steps(for effects: [JournalState.Effect], _ protected: inout Protected)
-        -> [Step]
+    private static func work(for effects: [JournalState.Effect], _ protected: inout Protected)
+        -> Work
     {
-        var steps: [Step] = []
+        var work = Work()
         for effect in effects {
             switch effect {
             case .write(let write):
+                guard let header = protected.state?.header else { continue }
                 let block = write.header.flatMap { protected.file?.nextHeaderBlock($0) }
-                guard let file = protected.file?.file, let header = protected.state?.header else {
-                    continue
-                }
-                steps.append(.write(write, to: file, header, headerBlock: block))
-            case .complete(let count, let isDurable):
-                steps.append(.complete(Array(protected.commits[..<count]), succeeded: isDurable))
-                protected.commits.removeFirst(count)
-            case .wake(let time): steps.append(.wake(at: time))
-            case .flushLogs: if let owner = protected.owner { steps.append(.flushLogs(owner)) }
-            case .drained(let isEmpty):
-                steps.append(.complete(protected.drains, succeeded: isEmpty))
-                protected.drains = []
+                work.write = PreparedWrite(
+                    write: write, header: header, headerBlock: block, files: protected.filesToSync)
+            case .complete(let count, isDurable: true):
+                work.durableCommits = protected.takeCommits(count)
+            case .complete(let count, isDurable: false): work.failed += protected.takeCommits(count)
+            case .wake(let time): work.wakeTimes.append(time)
+            case .flushLogs: work.roundOwner = protected.owner
+            case .drained(isEmpty: true):
+                work.finishedDrains = exchange(&protected.drains, with: [])
+            case .drained(isEmpty: false): work.failed += exchange(&protected.drains, with: [])
             }
         }
-        return steps
+        return work
     }
 
-    private func perform(_ steps: [Step], on loop: any EventLoop) {
-        for step in steps {
-            switch step {
-            case .write(let write, let file, let header, let block):
-                perform(write, to: file, header, headerBlock: block, on: loop)
-            case .complete(let waiters, let succeeded): complete(waiters, succeeded: succeeded)
-            case .wake(let time):
-                loop.scheduleTimer(at: time) { [self] in
-                    apply(on: loop) { $0.wake(at: time, now: loop.clock) }
-                }
-            case .flushLogs(let owner):
-                owner.flushLogs(loop) { [self] isFlushed in
-                    apply(on: loop) { $0.roundFinished(isFlushed: isFlushed, now: loop.clock) }
-                }
+    private func perform(_ work: Work, on loop: any EventLoop) {
+        // The next sync starts first, so that the disk is busy while this loop acknowledges the previous commits.
+        if let write = work.write { perform(write, on: loop) }
+        for waiter in work.durableCommits {
+            // Commits become durable only in the flusher's completion, so this call never runs inside `submit`.
+            if waiter.loop === loop { waiter.completion(true) } else { post(true, to: waiter) }
+        }
+        post(false, to: work.failed)
+        post(true, to: work.finishedDrains)
+        for time in work.wakeTimes {
+            loop.scheduleTimer(at: time) { [self] in
+                apply(on: loop) { $0.wake(at: time, now: loop.clock) }
             }
         }
-    }
-
-    private func complete(_ waiters: [Waiter], succeeded: Bool) {
-        for waiter in waiters {
-            waiter.loop.post { [completion = waiter.completion] in completion(succeeded) }
+        work.roundOwner?.flushLogs(loop) { [self] isFlushed in
+            apply(on: loop) { $0.roundFinished(isFlushed: isFlushed, now: loop.clock) }
         }
     }
 
-    private func perform(
-        _ write: JournalState.Write, to file: any File, _ header: JournalHeader,
-        headerBlock: SharedBytes?,
-        on loop: any EventLoop
-    ) {
+    private func post(_ succeeded: Bool, to waiters: [Waiter]) {
+        for waiter in waiters { post(succeeded, to: waiter) }
+    }
+
+    private func post(_ succeeded: Bool, to waiter: Waiter) {
+        waiter.loop.post { [completion = waiter.completion] in completion(succeeded) }
+    }
+
+    private func perform(_ prepared: PreparedWrite, on loop: any EventLoop) {
+        let (write, header, file) = (prepared.write, prepared.header, prepared.files[0])
         do throws(FileError) {
-            if let headerBlock { try file.write([headerBlock], at: 0) }
+            if let block = prepared.headerBlock { try file.write([block], at: 0) }
             if !write.growth.isEmpty {
                 let count = write.growth.count / JournalHeader.blockSize
                 try file.write(
@@ -236,17 +259,19 @@ public final class Journal: Sendable {
                     at: Int64(write.growth.lowerBound))
             }
             if !write.commits.isEmpty {
-                var rest = JournalGroup.encode(write.commits, at: write.position, salt: header.salt)
-                for range in header.fileRanges(at: write.position, count: rest.count) {
-                    try file.write([rest[0..<range.count]], at: Int64(range.lowerBound))
-                    rest = rest.suffix(from: range.count)
+                let group = JournalGroup.encode(
+                    write.commits, at: write.position, salt: header.salt)
+                let (first, wrapped) = header.fileRanges(at: write.position, count: group.count)
+                try file.write([group[0..<first.count]], at: Int64(first.lowerBound))
+                if !wrapped.isEmpty {
+                    try file.write([group.suffix(from: first.count)], at: Int64(wrapped.lowerBound))
                 }
             }
         } catch {
             guard error.kind == .noSpace else { return fail(error) }
             return loop.post { [self] in apply(on: loop) { $0.writeFoundNoSpace(now: loop.clock) } }
         }
-        flusher.sync([file], on: loop) { [self] failure in
+        flusher.sync(prepared.files, on: loop) { [self] failure in
             if let failure { return fail(failure) }
             apply(on: loop) { $0.writeSynced(now: loop.clock) }
         }

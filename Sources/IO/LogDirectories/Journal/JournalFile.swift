@@ -74,7 +74,7 @@ public struct JournalFile: Sendable {
     ) throws(LogError) {
         guard var file = try JournalFile(in: directory, .readWrite, on: fileSystem) else { return }
         let empty = JournalHeader(salt: salt, capacity: 0)
-        _ = try onDisk { () throws(FileError) in try file.reset(to: empty, on: fileSystem) }
+        try onDisk { () throws(FileError) in try file.reset(to: empty, on: fileSystem) }
     }
 
     /// Calls `body` with the entries of each live group, oldest first. Returns true if the journal is damaged.
@@ -90,24 +90,21 @@ public struct JournalFile: Sendable {
         return scanner.isDamaged
     }
 
-    /// Durably replaces the header by the header of an empty journal, and returns the size of the file. The entries of
-    /// the live groups must have been replayed and synced.
-    mutating func reset(to empty: JournalHeader, on fileSystem: any FileSystem)
-        throws(FileError) -> Int
-    {
-        try file.write([nextHeaderBlock(empty)], at: 0)
-        if try file.size() > empty.fileSizeMax {
-            // A crash must not combine the old header with a shortened ring.
+    /// Durably removes the ring, and writes the header of an empty journal. The caller must have replayed the live
+    /// groups and synced the segments.
+    mutating func reset(to empty: JournalHeader, on fileSystem: any FileSystem) throws(FileError) {
+        if try file.size() > JournalHeader.blockSize {
+            // A corrupt sector must not remain in the ring, because a later startup would report it again.
+            try file.truncate(to: Int64(JournalHeader.blockSize))
             try sync()
-            try file.truncate(to: Int64(empty.fileSizeMax))
         }
+        try file.write([nextHeaderBlock(empty)], at: 0)
         try sync()
         do throws(FileError) {
             try fileSystem.syncDirectory(PathName.parent(of: file.path))
         } catch {
             throw error.asSyncFailure
         }
-        return Int(try file.size()) / JournalHeader.blockSize * JournalHeader.blockSize
     }
 
     private func sync() throws(FileError) {

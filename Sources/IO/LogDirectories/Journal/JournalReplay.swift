@@ -26,8 +26,9 @@ public struct JournalReplay: Sendable {
         public let cause: Cause
     }
 
-    /// The number of bytes of entries that replay collects, so that it writes to each segment only a few times.
-    private static let windowBytes = 16 << 20
+    /// The default number of bytes of entries that replay collects before it writes them, so that it writes to each
+    /// segment only a few times.
+    public static let defaultWindowBytes = 16 << 20
 
     public let directory: String
     private let fileSystem: any FileSystem
@@ -46,8 +47,9 @@ public struct JournalReplay: Sendable {
     /// - Parameters:
     ///   - directories: All log directories of the node, because an operator may have moved a log.
     ///   - isDryRun: If true, no file is changed.
+    ///   - windowBytes: The number of bytes of entries that replay may hold in memory.
     public init(
-        of directory: String, among directories: [String], isDryRun: Bool = false,
+        of directory: String, among directories: [String], isDryRun: Bool, windowBytes: Int,
         on fileSystem: any FileSystem, readTarget: TargetReader
     ) throws(LogError) {
         self.directory = directory
@@ -57,7 +59,8 @@ public struct JournalReplay: Sendable {
             isDamaged = try JournalFile.isExpected(in: directory, on: fileSystem)
             return
         }
-        // After a kill -9, the newest group may be only in the page cache, and must not be replayed only once.
+        // After a kill -9, the newest group may be only in the page cache. Sync that group, so that a second replay
+        // after a power loss finds the same entries as this replay.
         if !isDryRun { try syncing { () throws(FileError) in try journal.file.sync() } }
         var locator = LogLocator(in: directory, among: directories, on: fileSystem)
         var (logs, indexes) = ([LogReplay](), [UUID: Int]())
@@ -71,7 +74,7 @@ public struct JournalReplay: Sendable {
                 logs[indexes[entry.source.logID, default: 0]].add(entry)
             }
             collectedBytes += entries.reduce(JournalHeader.blockSize) { $0 + $1.encodedSize }
-            guard collectedBytes >= Self.windowBytes else { return }
+            guard collectedBytes >= windowBytes else { return }
             collectedBytes = 0
             for index in logs.indices { try logs[index].write(isDryRun: isDryRun, on: fileSystem) }
         }

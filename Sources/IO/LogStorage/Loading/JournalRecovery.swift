@@ -17,13 +17,16 @@ public struct JournalRecovery: Sendable {
     /// - Parameters:
     ///   - directories: All usable log directories of the node.
     ///   - isDryRun: If true, no file is changed.
+    ///   - windowBytes: The number of bytes of entries that the replay may hold in memory.
     public init(
         of directory: String, among directories: [String], isDryRun: Bool = false,
+        windowBytes: Int = JournalReplay.defaultWindowBytes,
         on fileSystem: any FileSystem
     ) throws(LogError) {
         self.fileSystem = fileSystem
         replay = try JournalReplay(
-            of: directory, among: directories, isDryRun: isDryRun, on: fileSystem
+            of: directory, among: directories, isDryRun: isDryRun, windowBytes: windowBytes,
+            on: fileSystem
         ) {
             path throws(LogError) in
             try onDisk { () throws(FileError) in try ManifestHead.read(in: path, on: fileSystem) }
@@ -53,7 +56,7 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// Returns the entries of a checkpoint file. A corrupt file has none, and the log loader reports that file.
+    /// Returns the entries of a checkpoint file. The result is empty for a corrupt file, which the log loader reports.
     private func checkpoint(_ kind: OffsetCheckpoint.Kind) throws(LogError) -> [TopicPartition:
         Offset]
     {

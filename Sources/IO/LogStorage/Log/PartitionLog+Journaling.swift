@@ -1,17 +1,16 @@
-internal import Bytes
-public import Journaling
+public import Bytes
+internal import Journaling
 internal import Model
 public import Ports
 
-/// The batches that a log has appended since its last commit, as entries for the journal.
+/// The range of batches that a log has appended since its last commit, and that the journal must copy.
 public struct JournalCommit: Sendable {
-    /// One entry for each segment.
-    public let entries: [JournalEntry]
+    /// The size in bytes of the entries that `PartitionLog.encode` writes for this commit.
+    public let encodedSize: Int
+    let topicID: TopicID
+    let start: LogPoint
     let end: LogPoint
     let generation: Int
-
-    /// The size in bytes of the encoded entries.
-    public var encodedSize: Int { entries.reduce(0) { $0 + $1.encodedSize } }
 }
 
 /// The number of commits that a log had prepared for the journal at some time.
@@ -24,8 +23,8 @@ public struct JournalMark: Sendable {
 /// A journaled commit advances the durable offset, but leaves the segment files unsynced. The journal may release the
 /// commit's entries once a later flush has synced those files.
 extension PartitionLog {
-    /// True if only a flush can make the log's changes durable. Replay can restore batches, but it needs a durable
-    /// directory and manifest, and it cannot repeat a truncation.
+    /// True if only a flush can make the log's changes durable. Replay can restore batches, but replay needs a
+    /// durable directory and manifest, and cannot repeat a truncation.
     private var needsFlush: Bool {
         let progress = flushState.journal
         return flushState.isTruncationUnsynced || flushState.isTopicIDUnsynced
@@ -37,42 +36,64 @@ extension PartitionLog {
     /// True if a commit has nothing to make durable. The segment files may still be unsynced.
     public var isCommitted: Bool { durableOffset == logEndOffset && !needsFlush }
 
-    /// Returns the entries that make all appends so far durable, or nil if the owner must use `prepareFlush` instead.
+    /// Returns the commit that makes all appends so far durable, or nil if the owner must use `prepareFlush` instead.
     /// The owner must not have another commit of this log in flight.
-    public func prepareJournaledCommit() throws(LogError) -> JournalCommit? {
+    public func prepareJournaledCommit() -> JournalCommit? {
         var start = local.syncedSpan.end
         if let journaled = flushState.journal.durablePoint, start.precedes(journaled) {
             start = journaled
         }
         guard isOnDisk, let topicID, start.offset == durableOffset, durableOffset < logEndOffset,
-            !needsFlush,
-            fileSystem.descriptorPressure == .ample
+            !needsFlush, fileSystem.descriptorPressure == .ample,
+            segments[segmentIndex(for: start.segment)].baseOffset == start.segment
         else { return nil }
-        let changed = segments[segmentIndex(for: start.segment)...]
-        guard changed.first?.baseOffset == start.segment, !changed.contains(where: \.isMissing),
-            changed.reduce(-start.position, { $0 + $1.size }) < JournalState.commitBytesLimit
+        var (batchBytes, entryCount, recordsEnd, hasMissingSegment) = (0, 0, start.offset, false)
+        forEachSegment(from: start) { segment, from in
+            hasMissingSegment = hasMissingSegment || segment.isMissing
+            guard from.position < segment.size else { return }
+            batchBytes += segment.size - from.position
+            entryCount += 1
+            recordsEnd = segment.recordsEnd
+        }
+        guard !hasMissingSegment, batchBytes < JournalState.commitBytesLimit,
+            recordsEnd == logEndOffset
         else { return nil }
+        flushState.journal.current.commits += 1
+        return JournalCommit(
+            encodedSize: entryCount * JournalEntry.headerSize(for: partition) + batchBytes,
+            topicID: topicID, start: start, end: active.spans.end,
+            generation: flushState.generation)
+    }
+
+    /// Writes one journal entry for each segment of `commit`. The log must not have changed since it prepared `commit`.
+    public func encode(_ commit: JournalCommit, to writer: inout ByteWriter) throws(LogError) {
         let head = local.manifest.head
         let source = JournalEntry.Source(
-            logID: head.logID.uuid, generation: head.generation, topicID: topicID,
+            logID: head.logID.uuid, generation: head.generation, topicID: commit.topicID,
             partition: partition)
-        var entries: [JournalEntry] = []
-        for segment in changed {
-            let from =
-                segment.baseOffset == start.segment ? start : LogPoint(startOf: segment.baseOffset)
-            guard from.position < segment.size else { continue }
+        try forEachSegment(from: commit.start) { segment, from throws(LogError) in
+            guard from.position < segment.size else { return }
             // The batches were just written, so this read finds them in the page cache.
             let batches = try segment.file().readExactly(
                 at: Int64(from.position), count: segment.size - from.position)
-            entries.append(
-                JournalEntry(
-                    source: source, segment: from.segment, position: from.position,
-                    offsets: from.offset..<segment.recordsEnd, batches: batches))
+            JournalEntry(
+                source: source, segment: from.segment, position: from.position,
+                offsets: from.offset..<segment.recordsEnd, batches: batches
+            ).encode(to: &writer)
         }
-        guard entries.last?.offsets.upperBound == logEndOffset else { return nil }
-        flushState.journal.current.commits += 1
-        return JournalCommit(
-            entries: entries, end: active.spans.end, generation: flushState.generation)
+    }
+
+    /// Calls `body` with the segment that contains `start` and with each later segment. The second argument is `start`
+    /// for the first segment, and the beginning of the segment for the later segments.
+    private func forEachSegment<Failure: Error>(
+        from start: LogPoint, _ body: (Segment, LogPoint) throws(Failure) -> Void
+    ) throws(Failure) {
+        var index = segmentIndex(for: start.segment)
+        try body(segments[index], start)
+        while index + 1 < segments.count {
+            index += 1
+            try body(segments[index], LogPoint(startOf: segments[index].baseOffset))
+        }
     }
 
     /// Records that the journal has synced the commit. A commit from before a truncation is ignored.
@@ -113,8 +134,8 @@ extension PartitionLog {
         flushState.journal.durablePoint = nil
     }
 
-    /// Returns the sync of the head that the last flush has written, or nil if the head is durable. Without that sync,
-    /// the kernel writes the heads of all logs in one burst.
+    /// Returns the sync of the manifest head that the last flush has written, or nil if the head is durable. Without
+    /// that sync, the kernel would later write the manifests of all logs in one burst.
     public func prepareManifestSync() -> ManifestSync? {
         guard isOnDisk else { return nil }
         let request = local.manifest.prepareSync(isCheckpoint: true)

@@ -175,7 +175,7 @@ package final class LogDirectoryHandle: Sendable {
 
     // MARK: Journal
 
-    /// The journal may use this fraction of its file system.
+    /// The divisor that limits the journal to a fraction of its file system.
     private static let diskToJournalRatio: Int64 = 16
 
     /// Empties the journal, so that it accepts commits. The previous process's entries must have been replayed and
@@ -191,6 +191,7 @@ package final class LogDirectoryHandle: Sendable {
                 capacity: min(
                     node.configuration.settings.int("log.journal.bytes"),
                     Int(diskBytes / Self.diskToJournalRatio)),
+                memoryBytes: node.journalMemoryBytes,
                 salt: UInt32(truncatingIfNeeded: node.world.entropy.next()))
         } catch {
             guard error.isNoSpace else { throw error }

@@ -276,6 +276,11 @@ package final class LogMaintenanceScheduler {
     private func checkpointRecovery() {
         let me = LoopBound(self, on: loop)
         for shard in shards { shard.post { $0.begin(.checkpoints) } }
+        // A round that starts together with the checkpoints needs no syncs of its own. More frequent checkpoints cover
+        // most of each round anyway.
+        if node.configuration.recoveryPointInterval >= JournalState.roundInterval {
+            for open in directories { open.handle.journal?.requestRound(on: loop) }
+        }
         // Give the syncs time to finish. A pass that takes longer requests the checkpoint files itself.
         loop.scheduleTimer(at: loop.now + Self.recoveryPointDelay) {
             me.take().checkpoint(.recoveryPoint)

@@ -4,8 +4,9 @@ internal import Ports
 package import ServerCore
 
 /// The background flushes of one event loop's logs in one log directory: checkpoints, and the flushes that let the
-/// journal release its groups. A pass flushes its logs in batches, at the `FlushPace` that the journal requires, so
-/// that the disk stays responsive for commits (decision 0345). Passes run one at a time, in order.
+/// journal release its groups. Each request starts a *pass*, which flushes its logs in batches. The journal's
+/// `FlushPace` limits the speed of a pass, so that the disk stays responsive for commits (decision 0345). Passes run one
+/// at a time, in order.
 package final class PacedFlusher {
     private enum Job {
         case checkpoint(any FlushableReplica)
@@ -111,7 +112,7 @@ package final class PacedFlusher {
         passes[0].waiting += jobs
     }
 
-    /// Syncs the heads that the batch's flushes have written, and then continues the pass.
+    /// Syncs the manifest heads that the batch's flushes have written, and then continues the pass.
     private func syncManifests(of requests: [PartitionSyncRequest], began: Instant) {
         let syncs = directory.isOffline ? [] : requests.compactMap { $0.log.prepareManifestSync() }
         guard !syncs.isEmpty else { return batchEnded(began: began) }
@@ -128,10 +129,10 @@ package final class PacedFlusher {
     }
 
     private func batchEnded(began: Instant) {
-        let loopCount = context.node.world.dataLoops.count
+        let (loopCount, now) = (context.node.world.dataLoops.count, loop.clock)
         continuePass(
             after: pace.pause(
-                after: loop.clock - began, logCount: passes[0].jobCount, loopCount: loopCount))
+                after: now - began, logCount: passes[0].jobCount, loopCount: loopCount, now: now))
     }
 
     /// Returns the sync that a job needs, or nil if it needs none or has failed.

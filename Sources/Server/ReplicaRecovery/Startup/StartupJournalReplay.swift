@@ -45,9 +45,28 @@ final class StartupJournalReplay: Sendable {
         }
     }
 
+    /// Writes the journal's entries to their segments. On a full disk, the replay uses the space of the disk reserve.
+    private func restoreSegments(in directory: LogDirectoryHandle) throws(LogError)
+        -> JournalRecovery
+    {
+        func attempt() throws(LogError) -> JournalRecovery {
+            try JournalRecovery(
+                of: directory.path, among: directories.map(\.handle.path),
+                windowBytes: node.journalMemoryBytes, on: node.world.fileSystem)
+        }
+        guard let reserve = directory.reserve else { return try attempt() }
+        let recovery = try reserve.withFallback(attempt)
+        // The replay may have used the space that the startup had released for opening the logs.
+        if directory.isFull, !recovery.restoredLogs.isEmpty {
+            do throws(FileError) { try reserve.releaseForOpeningLogs() } catch {
+                throw .file(error)
+            }
+        }
+        return recovery
+    }
+
     private func replay(_ directory: LogDirectoryHandle) throws(LogError) -> JournalRecovery {
-        let recovery = try JournalRecovery(
-            of: directory.path, among: directories.map(\.handle.path), on: node.world.fileSystem)
+        let recovery = try restoreSegments(in: directory)
         if !recovery.unsyncedPaths.isEmpty {
             log.info(
                 "journalReplayed",

@@ -28,9 +28,20 @@ final class GroupCommit {
         partition: Partition, log: PartitionLog, commit: JournalCommit
     )
 
-    /// The partitions queued for a sync, by log directory.
-    private var queued: [DirectoryID: [Partition]] = [:]
-    private var pacedFlushers: [DirectoryID: PacedFlusher] = [:]
+    /// The state of this event loop's commits in one log directory.
+    private final class DirectoryQueue {
+        let directory: LogDirectoryHandle
+        let pacedFlusher: PacedFlusher
+        /// The partitions that are queued for a sync.
+        var partitions: [Partition] = []
+
+        init(_ directory: LogDirectoryHandle, context: ShardContext) {
+            self.directory = directory
+            pacedFlusher = PacedFlusher(of: directory, context: context)
+        }
+    }
+
+    private var queues: [DirectoryID: DirectoryQueue] = [:]
     private let context: ShardContext
     private let loop: any EventLoop
 
@@ -39,12 +50,16 @@ final class GroupCommit {
         loop = context.loop
     }
 
+    private func queue(of directory: LogDirectoryHandle) -> DirectoryQueue {
+        if let queue = queues[directory.id] { return queue }
+        let queue = DirectoryQueue(directory, context: context)
+        queues[directory.id] = queue
+        return queue
+    }
+
     /// Returns the component that runs this loop's background flushes in `directory`.
     func pacedFlusher(of directory: LogDirectoryHandle) -> PacedFlusher {
-        if let flusher = pacedFlushers[directory.id] { return flusher }
-        let flusher = PacedFlusher(of: directory, context: context)
-        pacedFlushers[directory.id] = flusher
-        return flusher
+        queue(of: directory).pacedFlusher
     }
 
     /// Queues `partition` so that the next group commit syncs its unsynced records.
@@ -54,35 +69,43 @@ final class GroupCommit {
         case .syncing: partition.syncState = .syncingAndWritten
         case .idle:
             partition.syncState = .queued
-            let directory = partition.directory
-            if queued[directory.id] == nil { loop.atEndOfIteration { self.begin(in: directory) } }
-            queued[directory.id, default: []].append(partition)
+            let queue = queue(of: partition.directory)
+            if queue.partitions.isEmpty { loop.atEndOfIteration { self.begin(queue) } }
+            queue.partitions.append(partition)
         }
     }
 
-    private func begin(in directory: LogDirectoryHandle) {
-        let written = queued.removeValue(forKey: directory.id) ?? []
+    private func begin(_ queue: DirectoryQueue) {
+        let directory = queue.directory
+        var written = exchange(&queue.partitions, with: [])
         let bytesMax = directory.journal?.commitBytesMax
         var (direct, journaled, bytes) = ([Partition](), [JournaledCommit](), 0)
         // Skip partitions that have moved. If they need a sync, they are queued under their new directory.
         for partition in written where partition.directory === directory {
             partition.syncState = partition.log.isCommitted ? .idle : .syncing
             guard partition.syncState == .syncing else { continue }
-            guard let bytesMax, let commit = journaledCommit(of: partition),
-                commit.encodedSize <= bytesMax
+            guard let bytesMax, partition.settings.flushBeforeAck,
+                let commit = partition.log.prepareJournaledCommit(), commit.encodedSize <= bytesMax
             else {
                 direct.append(partition)
                 continue
             }
             if bytes + commit.encodedSize > bytesMax {
-                direct += submit(journaled, bytes: bytes, in: directory)
+                if !submit(journaled, bytes: bytes, to: queue) {
+                    direct += journaled.map(\.partition)
+                }
                 (journaled, bytes) = ([], 0)
             }
             journaled.append((partition, partition.log, commit))
             bytes += commit.encodedSize
         }
-        direct += submit(journaled, bytes: bytes, in: directory)
-        commitDirectly(direct, in: directory)
+        if !journaled.isEmpty, !submit(journaled, bytes: bytes, to: queue) {
+            direct += journaled.map(\.partition)
+        }
+        if !direct.isEmpty { commitDirectly(direct, in: directory) }
+        // The next iteration reuses the list's memory.
+        written.removeAll(keepingCapacity: true)
+        if queue.partitions.isEmpty { queue.partitions = written }
     }
 
     /// Ends the commit of a partition, and queues the next commit if records were appended in the meantime.
@@ -95,35 +118,27 @@ final class GroupCommit {
 
     // MARK: Journaled commits
 
-    private func journaledCommit(of partition: Partition) -> JournalCommit? {
-        guard partition.settings.flushBeforeAck else { return nil }
-        do throws(LogError) {
-            return try partition.log.prepareJournaledCommit()
-        } catch {
-            partition.storageFailed(error)
-            return nil
-        }
-    }
-
-    /// Submits commits to the directory's journal. Returns their partitions if the journal is full.
-    private func submit(_ group: [JournaledCommit], bytes: Int, in directory: LogDirectoryHandle)
-        -> [Partition]
-    {
-        guard !group.isEmpty else { return [] }
+    /// Submits commits to the directory's journal. Returns false if the journal is full or a log cannot be read. The
+    /// partitions must then sync their segments.
+    private func submit(_ group: [JournaledCommit], bytes: Int, to queue: DirectoryQueue) -> Bool {
         var writer = ByteWriter(capacity: bytes)
-        let flusher = pacedFlusher(of: directory)
         for (partition, log, commit) in group {
-            flusher.addJournaledLog(of: partition, log)
-            for entry in commit.entries { entry.encode(to: &writer) }
+            queue.pacedFlusher.addJournaledLog(of: partition, log)
+            do throws(LogError) {
+                try log.encode(commit, to: &writer)
+            } catch {
+                partition.storageFailed(error)
+                return false
+            }
         }
-        let (began, bound) = (loop.now, LoopBound((self, group), on: loop))
+        let (directory, began) = (queue.directory, loop.now)
+        let bound = LoopBound((self, group), on: loop)
         let isAccepted = directory.journal?.submit(writer.finish(), on: loop) { isDurable in
             let (commit, group) = bound.take()
             commit.journalCompleted(group, in: directory, isDurable: isDurable, began: began)
         }
-        guard isAccepted != true else { return [] }
-        context.metrics.journalRejections.add(Int64(group.count))
-        return group.map(\.partition)
+        if isAccepted != true { context.metrics.journalRejections.add(Int64(group.count)) }
+        return isAccepted == true
     }
 
     private func journalCompleted(

@@ -15,7 +15,7 @@ public final class DiskReserve: Sendable {
         case coordinatorState
         /// The writes that make records readable or that free space. They may use three quarters of the reserve.
         case recovery
-        /// The metadata log and the votes of the quorum, which may use the whole reserve.
+        /// The metadata log, the votes of the quorum and the startup, which may use the whole reserve.
         case metadata
 
         /// The number of steps that this purpose must leave in the reserve.
@@ -114,7 +114,17 @@ public final class DiskReserve: Sendable {
         }
     }
 
-    /// Runs a write of the metadata log. While the write runs out of space, releases a step and retries.
+    /// Releases steps until a quarter of the reserve's size is free on the disk, because opening the logs writes files.
+    /// Releases at most a quarter of the reserve. Blocks on disk I/O.
+    public func releaseForOpeningLogs() throws(FileError) {
+        for _ in 0..<Self.stepCount / 4 {
+            guard try fileSystem.freeBytes(at: PathName.parent(of: path)) < size / 4 else { return }
+            try release(for: .metadata)
+        }
+    }
+
+    /// Runs a write that the node cannot do without: a write of the metadata log, or the replay of the journal. While
+    /// the write runs out of space, this method releases a step and retries.
     public func withFallback<Result>(_ write: () throws(LogError) -> Result) throws(LogError)
         -> Result
     {

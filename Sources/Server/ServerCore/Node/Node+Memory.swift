@@ -7,6 +7,11 @@ extension Node {
     /// The size of the largest request: `socket.request.max.bytes`, unless the memory limit requires a smaller size.
     public var requestSizeMax: Int { min(configuration.requestMaxBytes, memory.requestSizeMax) }
 
+    /// The memory budget for the journal of each log directory.
+    public var journalMemoryBytes: Int {
+        memory.journalBytes(directoryCount: configuration.logDirectories.count)
+    }
+
     /// Returns the size of a socket buffer: the value of `setting` if it is positive and the memory plan allows it, and
     /// otherwise the size from the memory plan.
     public func socketBufferBytes(_ setting: String) -> Int {

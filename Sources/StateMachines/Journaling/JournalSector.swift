@@ -1,0 +1,52 @@
+internal import Bytes
+
+/// The format of one sector of the journal's ring: 508 bytes of a group, followed by their CRC-32C. An unused sector
+/// contains only zeros.
+///
+/// A disk writes a sector atomically, so a power loss leaves each sector with either its old or its new contents. Both
+/// contents are valid sectors. An invalid sector therefore proves that the disk has damaged the journal, even if no
+/// later group exists (decision 0400).
+enum JournalSector {
+    /// The size of a sector in bytes.
+    static let size = 512
+    /// The number of bytes of a group that one sector holds.
+    static let payloadSize = size - 4
+
+    /// Appends `bytes` to the sectors in `writer`, and leaves space for the checksum of each sector that becomes full.
+    static func append(_ bytes: SharedBytes, to writer: inout ByteWriter) {
+        var start = 0
+        while start < bytes.count {
+            let end = min(bytes.count, start + payloadSize - writer.count % size)
+            writer.bytes(bytes[start..<end])
+            if writer.count % size == payloadSize { writer.zeros(size - payloadSize) }
+            start = end
+        }
+    }
+
+    /// Stores the checksum of each sector that starts in the first `usedBytes` bytes of `sectors`.
+    static func storeChecksums(in sectors: SharedBytes, usedBytes: Int) {
+        var start = 0
+        while start < usedBytes {
+            sectors.overwrite(sectors.crc32c(start..<start + payloadSize), at: start + payloadSize)
+            start += size
+        }
+    }
+
+    /// Returns the contents of the complete sectors in `sectors`, without their checksums.
+    static func payload(of sectors: SharedBytes) -> SharedBytes {
+        var writer = ByteWriter(capacity: sectors.count)
+        for index in 0..<sectors.count / size {
+            writer.bytes(sectors[index * size..<index * size + payloadSize])
+        }
+        return writer.finish()
+    }
+
+    /// Returns true if a complete sector in `sectors` has a wrong checksum and is not an unused sector.
+    static func containsCorruptSector(_ sectors: SharedBytes) -> Bool {
+        (0..<sectors.count / size).contains { index in
+            let sector = sectors[index * size..<(index + 1) * size]
+            return sector.crc32c(0..<payloadSize) != sector.integer(at: payloadSize)
+                && sector.array.contains { $0 != 0 }
+        }
+    }
+}
