@@ -35,7 +35,7 @@ class SmallDisk:
         """Fills the file system except for `leave` bytes."""
         stats = os.statvfs(self.directory)
         size = stats.f_bavail * stats.f_frsize - leave
-        with open(self.ballast, "wb") as file:
+        with open(self.ballast, "wb", buffering=0) as file:
             try:
                 os.posix_fallocate(file.fileno(), 0, size)
             except OSError:
