@@ -41,7 +41,8 @@ struct UnreachableLeaderTests {
         }
         fixture.cluster.time.advance(.seconds(15))
         #expect(fixture.state(of: fixture.topicPartition)?.leaderEpoch == epoch)
-        // A follower that has not responded for so long counts as slow, and rejoins only after a hold time.
+        // The blocked follower has delayed the writes for more than ten seconds, so the leader has removed it from the
+        // ISR as a slow replica. The follower may rejoin only after the hold time of 20 seconds (decision 0355).
         fixture.finish(inSyncWithin: .seconds(40))
     }
 }

@@ -3,7 +3,7 @@ internal import Health
 internal import Model
 internal import SimulatedIO
 
-/// The checker that compares the health model with the truth, which only the simulator knows (decision 0362).
+/// The checker that compares the findings of the health model with the actual state of the cluster (decision 0362).
 ///
 /// - `Invariant.outagesAreReported`: If clients cannot write or read for `outageMax`, if acknowledged records are
 ///   missing, or if one more failure would stop a quorum of at least three voters, a finding names the cause.
@@ -14,7 +14,7 @@ internal import SimulatedIO
 final class HealthOracle {
     static let outageMax = Duration.seconds(30)
     static let recoveryMax = Duration.seconds(60)
-    /// How long before the end of `outageMax` a finding may have ended. Clients need that long to notice a recovery.
+    /// The time that clients may need to notice a recovery. A finding may therefore end this long before its outage.
     private static let clientDelay = Duration.seconds(10)
     private static let interval = Duration.seconds(1)
 
@@ -104,7 +104,7 @@ final class HealthOracle {
         }
     }
 
-    /// Returns the outages of the moment. `since` is nil if the outage's start is not known from the clients' progress.
+    /// Returns the current outages. `since` is nil if the clients' progress does not show when the outage started.
     private func currentOutages(at now: Instant)
         -> [(outage: Outage, since: Instant?, partitions: [TopicPartition])]
     {

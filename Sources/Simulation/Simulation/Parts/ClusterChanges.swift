@@ -13,7 +13,7 @@ final class ClusterChanges: SwarmPart {
     private let operations: AdminWorkload
     private let admin: SimulatedAdmin
     /// The topic without durability guarantees, whose configs change. Nil if the run does not change topics.
-    private let guesses: Workload?
+    private let volatileTopic: Workload?
 
     /// - Parameters:
     ///   - guarded: The topic whose `min.insync.replicas` changes.
@@ -31,16 +31,16 @@ final class ClusterChanges: SwarmPart {
             movingBetweenDirectories: selection.has(.directoryMoves) ? partitions : [])
         operations.changesTopics = selection.has(.topicChanges)
         admin = SimulatedAdmin(on: cluster.makeClient(), timeline: cluster.timeline)
-        guesses =
+        volatileTopic =
             selection.has(.topicChanges)
             ? Workload(on: cluster, topic: "guesses", partitionCount: 1, isVolatile: true) : nil
         voters = selection.has(.voterChanges) ? VoterChangeWorkload(on: cluster) : nil
     }
 
-    var workloads: [Workload] { guesses.map { [$0] } ?? [] }
+    var workloads: [Workload] { volatileTopic.map { [$0] } ?? [] }
 
     func start() {
-        guesses?.start(1, every: .milliseconds(180), kind: cluster.pick([.acksZero, .acksOne]))
+        volatileTopic?.start(1, every: .milliseconds(180), kind: cluster.pick([.acksZero, .acksOne]))
     }
 
     func performRandomOperation() {
@@ -67,10 +67,10 @@ final class ClusterChanges: SwarmPart {
         return true
     }
 
-    func stop() { guesses?.stopSending() }
+    func stop() { volatileTopic?.stopSending() }
 
     func isDone() -> Bool {
-        voters?.finish() != false && operations.isIdle && admin.isIdle && guesses?.isIdle != false
+        voters?.finish() != false && operations.isIdle && admin.isIdle && volatileTopic?.isIdle != false
     }
 
     var usedFeatures: [Feature] {

@@ -42,9 +42,9 @@ enum Fault: String, CaseIterable, Sendable {
 
     /// The moment at which a run injects a fault.
     enum Timing {
-        /// At a random step, on top of the other faults.
+        /// At a random step, while earlier faults may still be in effect.
         case random
-        /// When the event that the fault waits for happens.
+        /// When a certain event occurs, such as a log truncation.
         case triggered
         /// At a random step, after the run has healed the other faults. The episode advances the time by itself.
         case episode
@@ -70,7 +70,7 @@ enum Fault: String, CaseIterable, Sendable {
         }
     }
 
-    /// The features of which the fault needs at least one. Empty if the fault needs no feature.
+    /// A run can select the fault only if the run has at least one of these features, or if the list is empty.
     var prerequisites: [Feature] {
         let table: [Fault: [Feature]] = [
             .storeErrors: [.tiering, .backup], .storeOutage: [.tiering],
@@ -81,7 +81,7 @@ enum Fault: String, CaseIterable, Sendable {
         return table[self] ?? []
     }
 
-    /// The faults that destroy a whole replica. They need a second copy of every acknowledged record.
+    /// The faults that destroy records of a replica. These faults need a second copy of every acknowledged record.
     private static let replicaLosses: Set<Fault> = [
         .diskReplacement, .restoredBroker, .uncleanElection,
     ]
@@ -97,7 +97,7 @@ enum Fault: String, CaseIterable, Sendable {
 
     private func excludes(_ other: Fault) -> Bool {
         let losses = Self.replicaLosses.union([.segmentDamage, .baseOffsetDamage])
-        // The scripted faults cut the power, which a disk that ignores fsync does not survive.
+        // Episodes cut the power, and a disk that ignores fsync would then lose acknowledged records.
         let isScripted = other.timing == .episode || other.timing == .last
         return losses.contains(self) && losses.contains(other)
             || self == .ignoredSync && (isScripted || Self.replicaLosses.contains(other))

@@ -37,7 +37,7 @@ final class FaultInjector {
     /// Partitions with a durability guarantee.
     let durablePartitions: [TopicPartition]
 
-    /// The enabled faults, as far as they are optional.
+    /// The optional faults that are enabled in this run.
     private let faults: Set<Fault>
     /// The faults that have taken effect in a swarm run.
     var injectedFaults: Set<Fault> = []
@@ -231,7 +231,7 @@ final class FaultInjector {
             cluster.randomInt(0...corruptiblePartitions.count - 1)]
         var batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
         if inBaseOffset {
-            // The checker would take a batch that moves above the committed end for a newly committed batch.
+            // If the flip moved a batch above the committed end, the checker would treat it as a newly committed batch.
             let limit = cluster.checker.committedEnd(of: topicPartition) - 8
             batches.removeAll { $0.offsets.upperBound > limit }
         }
@@ -242,7 +242,7 @@ final class FaultInjector {
             inBaseOffset ? 7 : cluster.randomInt(Self.firstCorruptibleByte...batch.bytes.count - 1)
         bitFlipNode = node.id
         cluster.checker.recordCorruption(of: topicPartition, on: node.id)
-        // The marker that lists a segment becomes durable with a later segment.
+        // The manifest may not list the newest sealed segment durably yet, so only older segments are removed.
         let later = batches.filter { $0.offsets.lowerBound > batch.offsets.lowerBound }
         if byte % 4 == 0, Set(later.map(\.path)).subtracting([batch.path]).count >= 2 {
             loseSegment(of: batch, from: byte % 8 == 0 ? nil : byte, on: node)

@@ -75,7 +75,8 @@ struct LeaderRotation {
     }
 
     private func compare(_ views: [View], of partition: TopicPartition, _ workload: Workload) {
-        // Each replica applies retention by itself. `deletedRecordsStayDeleted` covers DeleteRecords.
+        // The replicas apply retention independently, so the comparison starts at the highest log start offset.
+        // The invariant `deletedRecordsStayDeleted` checks the log start offset after DeleteRecords.
         var start = Offset.zero
         if workload.history.allowsRetention {
             start =

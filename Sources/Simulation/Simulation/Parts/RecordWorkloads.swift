@@ -13,7 +13,7 @@ final class RecordWorkloads: SwarmPart {
     /// A compacted topic whose keys are deleted.
     private let profiles: Workload?
     /// A topic with `retention.bytes`.
-    private let journal: Workload?
+    private let metrics: Workload?
     /// A topic that receives DeleteRecords requests.
     private let inbox: Workload?
 
@@ -50,9 +50,9 @@ final class RecordWorkloads: SwarmPart {
             Self.compaction(policy: isTrimmed ? "compact,delete" : "compact"),
             allowsRetention: isTrimmed)
         let limit = ("retention.bytes", "\(Self.retentionBytes)")
-        journal = topic("journal", for: .retention, segments + [limit], allowsRetention: true)
+        metrics = topic("metrics", for: .retention, segments + [limit], allowsRetention: true)
         inbox = topic("inbox", for: .deleteRecords, segments, allowsRetention: true)
-        cluster.checker.setRetentionBytes(Self.retentionBytes, of: "journal")
+        cluster.checker.setRetentionBytes(Self.retentionBytes, of: "metrics")
     }
 
     /// Returns the configuration of a topic that is compacted several times per second.
@@ -65,7 +65,7 @@ final class RecordWorkloads: SwarmPart {
     }
 
     var workloads: [Workload] {
-        [messages] + [balances, profiles, journal, inbox].compactMap { $0 }
+        [messages] + [balances, profiles, metrics, inbox].compactMap { $0 }
     }
 
     /// The topics whose records have numbered values, which the histories can check.
@@ -89,7 +89,7 @@ final class RecordWorkloads: SwarmPart {
         }
     }
 
-    /// Sends a DeleteRecords request several times per second, so that some requests meet each fault.
+    /// Sends a DeleteRecords request several times per second, so that some requests coincide with each fault.
     private func deleteRecordsRepeatedly(of workload: Workload, keeping kept: ClosedRange<Int>) {
         cluster.time.schedule(after: .milliseconds(cluster.randomInt(100...400))) { [weak self] in
             guard let self, !isStopped else { return }
@@ -126,7 +126,7 @@ final class RecordWorkloads: SwarmPart {
             (.compaction, profiles?.partitions.contains(where: checker.wasCompacted) == true),
             (
                 .retention,
-                journal.map { checker.highestStart(of: $0.partitions[0]) > .zero } == true
+                metrics.map { checker.highestStart(of: $0.partitions[0]) > .zero } == true
             ),
             (.deleteRecords, hasDeletedRecords),
         ]

@@ -5,8 +5,8 @@ internal import SimulatedIO
 ///
 /// The run calls the methods in the order of their declaration. Every method has an empty default.
 protocol SwarmPart: AnyObject {
-    /// The topics that the run creates before `start`. Their partitions may be reassigned, and their records must not
-    /// depend on the leader.
+    /// The topics that the run creates before `start`. The run may reassign their partitions, and checks that consumers
+    /// receive the same records from every leader.
     var workloads: [Workload] { get }
     func start()
     /// Called at each step of the fault phase. This method must not advance the time.
@@ -82,13 +82,13 @@ extension SimulatedCluster {
         expect(.clusterRecovers, "timed out waiting until \(expectation)", condition)
     }
 
-    /// Starts the nodes that are down, and waits until all replicas are in sync or `isHopeless` returns true.
+    /// Starts the nodes that are down, and waits until all replicas are in sync or `needsOperator` returns true.
     @discardableResult
-    func waitUntilHealthy(unless isHopeless: () -> Bool = { false }) -> Bool {
+    func waitUntilHealthy(unless needsOperator: () -> Bool = { false }) -> Bool {
         let hasEnded = expect(.clusterRecovers, checker.unhealthyReason ?? "a node does not serve")
         {
             if nodes.contains(where: { !$0.isRunning }) { healAllFaults() }
-            return isHealthy || isHopeless()
+            return isHealthy || needsOperator()
         }
         return hasEnded && isHealthy
     }

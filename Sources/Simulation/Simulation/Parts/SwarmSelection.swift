@@ -2,11 +2,11 @@ internal import Model
 
 /// The features and faults of one swarm run (Groce et al., "Swarm Testing", ISSTA 2012).
 ///
-/// Each run omits most features and faults, because a fault that is always present hides the states that only its
-/// absence can reach. The choice of each item depends only on the seed and the item's name. A new item therefore does
-/// not change which other items a seed has, unless the new item conflicts with them.
+/// Each run omits most features and faults, because some states can be reached only while a certain fault does not
+/// occur. The choice of a feature or fault depends only on the seed and on its name. Adding a feature or fault
+/// therefore does not change the other choices of a seed, unless the addition conflicts with these choices.
 struct SwarmSelection: Equatable, Sendable {
-    /// The features and faults that every seed has, and those among which the seed chooses.
+    /// The features and faults that every seed has, and the optional features and faults among which a seed chooses.
     struct Preset: Sendable {
         var features: [Feature] = []
         var optionalFeatures: [Feature] = []
@@ -59,9 +59,9 @@ struct SwarmSelection: Equatable, Sendable {
 
     func has(_ fault: Fault) -> Bool { faults.contains(fault) }
 
-    /// Returns the number of seeds of which one has the fault.
+    /// Returns `n` if a seed selects the fault with a probability of 1 in `n`.
     private static func rarity(of fault: Fault) -> UInt64 {
-        // Most faults of absent replicas need one of these two faults in addition to their features.
+        // The bugs that involve an absent replica need several features as well, so these two faults are frequent.
         if fault == .longAbsence || fault == .lastReplicaFailure { return 2 }
         if fault == .slowBroker { return 30 }
         // An episode takes several times as long as the other faults.

@@ -11,7 +11,7 @@ final class TransactionWorkload: SwarmPart {
 
     private let cluster: SimulatedCluster
     private let workload: Workload
-    /// The number of producers. A run without other features has time for more transactions.
+    /// The number of producers. A run without other features is cheaper, so it uses more producers.
     private let producerCount: Int
     private var producers: [SimulatedTransactionalProducer] = []
     private var reader: SimulatedConsumer?

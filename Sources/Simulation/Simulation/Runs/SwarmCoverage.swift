@@ -1,7 +1,7 @@
 internal import LogStorage
 
 /// The pairs of a feature and a fault that swarm runs have reached. A run reaches a pair if the feature has had an
-/// observable effect, and the fault was injected. The coverage also has the decisions of the recovery planner.
+/// observable effect, and the fault was injected. The coverage also lists the recovery planner's branches.
 public struct SwarmCoverage: Sendable {
     private var features: [Fault: Set<Feature>] = [:]
 
@@ -22,7 +22,7 @@ public struct SwarmCoverage: Sendable {
         branches.formUnion(other.branches)
     }
 
-    /// A line with the number of reached pairs, and a line with the planner's decisions that no run has reached.
+    /// A line with the number of reached pairs, and a line with the planner's branches that no run has reached.
     public var summary: String {
         let possible = Fault.allCases.map { Self.possibleFeatures(with: $0).count }.reduce(0, +)
         let missing = Fault.allCases.map { missingFeatures(with: $0).count }.reduce(0, +)

@@ -112,7 +112,7 @@ final class SwarmScenario {
             for part in parts { part.performRandomOperation() }
             cluster.wait(100...900)
         }
-        // The other replicas need time without faults to remove what the absent replica still has.
+        // The other replicas need time without faults to remove the records that the absent replica still has.
         if injector.isBrokerAbsent { for part in parts { part.heal() } }
         cluster.waitUntil("the absence has ended") { !injector.isBrokerAbsent }
         return isRunning
@@ -141,12 +141,12 @@ final class SwarmScenario {
         return isRunning
     }
 
-    /// Ends all faults, and waits until the cluster is healthy. Returns false if the cluster does not recover. That is
-    /// no violation if a replaced disk had the last in-sync replica, because an operator must then choose a leader.
+    /// Ends all faults, and waits until the cluster is healthy. Returns false if the cluster does not recover. The run
+    /// then fails, unless a replaced disk had the last in-sync replica, in which case an operator must choose a leader.
     private func healAndWait() -> Bool {
         injector.end()
         for part in parts { part.heal() }
-        // The checker sees only after a delay that a killed broker has left the ISR.
+        // A killed broker stays in the ISR until the controller fences it, so the cluster looks healthy at first.
         cluster.time.advance(.milliseconds(500))
         let decisionTime = cluster.time.now + .seconds(3)
         return cluster.waitUntilHealthy {
@@ -173,7 +173,7 @@ final class SwarmScenario {
         guard cluster.waitUntilHealthy() else { return }
         let durable = parts.flatMap(\.workloads).filter { !$0.history.isVolatile }
         LeaderRotation(cluster: cluster, workloads: durable).check()
-        // These faults make brokers set records aside that may have been committed, which needs an operator.
+        // After these faults, brokers may set committed records aside. Only an operator can end these findings.
         let setsRecordsAside = [Fault.uncleanElection, .quorumRecovery].contains(
             where: selection.has)
         oracle.checkRecovery { partition in
@@ -195,7 +195,7 @@ extension ClusterSpec {
         let changesVoters = recoversQuorum || selection.has(.voterChanges)
         let brokerCount =
             selection.has(.reassignment) || selection.has(.outdatedQuorumRecovery) ? 4 : 3
-        // These episodes stop all brokers, or restore a broker's disk, which a voter does not tolerate.
+        // These episodes stop all brokers or restore a broker's disk, so the brokers must not also be voters.
         let isScripted = selection.faults.contains {
             $0.timing == .episode && $0 != .slowBroker
         }
