@@ -331,6 +331,15 @@ struct SetAsideStorageTests {
         #expect(test.log.loss?.refetchOffset == Offset(10))
     }
 
+    @Test(arguments: [true, false])
+    func `a stray log counts as committed only if it has a topic ID`(hasTopicID: Bool) throws {
+        let test = try SetAsideLog()
+        let path = try #require(try test.log.renameAsStray(UUID(high: 1, low: 2)))
+        if !hasTopicID { try test.files.remove("\(path)/partition.metadata") }
+        let impacts = try test.store.moveStrayLogsIn(now: Timestamp(5000)) { 1 }.map(\.impact)
+        #expect(impacts == [hasTopicID ? .committed : .possiblyCommitted])
+    }
+
     @Test func `a stray log is moved into the store and expires after the retention time`() throws {
         let test = try SetAsideLog()
         _ = try test.log.renameAsStray(UUID(high: 1, low: 2))

@@ -50,5 +50,8 @@ extension SetAsideStore {
         } catch {
             entry.topicID = nil
         }
+        // The first sync of a log makes its topic ID durable. A log without that ID has therefore never been synced,
+        // and its records were acknowledged only if its topic does not wait for syncs.
+        if entry.topicID == nil, entry.impact == .committed { entry.impact = .possiblyCommitted }
     }
 }
