@@ -137,6 +137,27 @@ struct SegmentCorruptionTests {
         }
     }
 
+    @Test func `a segment with wrong base offsets in any two batches is repaired from a replica`()
+        throws
+    {
+        let whole = try written()
+        let expected = try #require(whole.system.contents(path("log")))
+        let batchSize = expected.count / 5
+        for first in 0..<4 {
+            for (second, bits) in (first + 1..<5).flatMap({ batch in (0..<9).map { (batch, $0) } })
+            {
+                let test = try written()
+                // Byte 7 is the lowest byte of the base offset.
+                try flip(bits / 3, of: first * batchSize + 7, "log", test)
+                try flip(bits % 3, of: second * batchSize + 7, "log", test)
+                let isRepaired = try repair(test, damage(test).0, from: whole)
+                try #require(
+                    isRepaired && test.system.contents(path("log")) == expected,
+                    "batches \(first) and \(second), bits \(bits)")
+            }
+        }
+    }
+
     @Test func `a corrupt segment is left unchanged when no replica has the records`() throws {
         let whole = try written()
         var test = try written()

@@ -175,11 +175,21 @@ struct SegmentRepairTask: SegmentRewriteTask {
         let start = scanner.position
         var scanner = scanner
         var lost = suspect.map { [CorruptBatchIdentity($0)] } ?? []
+        // The base offset of the next batch. It is known as long as the batches are consecutive and pass their CRC
+        // check, because the CRC covers the number of offsets in a batch.
+        var nextOffset: Offset? = suspect?.nextOffset ?? expected
         while lost.count <= Self.maxCorruptBatches, let corruptHeader = try scanner.header() {
-            lost.append(CorruptBatchIdentity(try scanner.batch(corruptHeader)))
+            let batch = try scanner.batch(corruptHeader)
+            lost.append(CorruptBatchIdentity(batch))
             scanner.skip(corruptHeader)
             guard let next = try scanner.header() else { break }
-            if try isIntact(next, &scanner) {
+            let isConsecutive =
+                source.spans.span(at: start)?.epoch != nil
+                && source.spans.span(at: scanner.position)?.epoch != nil
+            nextOffset =
+                isConsecutive && batch.isCRCValid()
+                ? nextOffset.map { $0 + (batch.nextOffset - batch.baseOffset) } : nil
+            if next.baseOffset == nextOffset ?? next.baseOffset, try isIntact(next, &scanner) {
                 return corruptRange(upTo: next.baseOffset, scanner.position, lost)
             }
         }
