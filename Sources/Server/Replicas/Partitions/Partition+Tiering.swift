@@ -212,6 +212,11 @@ extension Partition {
             log.remoteStartOffset == nil
                 || isRemoteDeletionConfirmed && replicaManager.remoteLogs?.ownsBucket != false
         else { return }
+        forgetRemoteSegments()
+    }
+
+    /// Advances the log start offset to the start of the local log, and records that the log has no remote segments.
+    package func forgetRemoteSegments() {
         do throws(LogError) {
             try advanceLogStartDurably(to: log.logStartOffset)
             try log.forgetRemoteSegments()

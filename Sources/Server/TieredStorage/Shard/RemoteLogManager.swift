@@ -71,7 +71,7 @@ package final class RemoteLogManager: RemoteLogAccess {
         let relevant = replicaManager.partitions.values.filter {
             $0.isWaitingToLead
                 || $0.role != .idle
-                    && ($0.settings.tiering != nil
+                    && ($0.settings.tiering != nil || $0.log.remoteStartOffset != nil
                         || service.metadata[$0.key]?.segments.isEmpty == false)
         }
         cleaner?.run()

@@ -14,6 +14,10 @@ internal import Telemetry
 extension TieredPartition {
     /// The delay before a replica that waits to become the leader checks again whether its log has restarted.
     private static let restartCheckDelay = Duration.milliseconds(100)
+    private static let unindexedRecordsMessage =
+        "The bucket has records of this partition, but the topic does not enable tiered storage, and "
+        + "\(RemoteLogMetadataTopic.name) lacks the segments. Set remote.storage.enable=true, and run martlet "
+        + "tiered-storage repair."
 
     /// The loss of metadata that prevents this replica from uploading segments and from deleting local segments, or nil
     /// if no loss was detected.
@@ -32,6 +36,36 @@ extension TieredPartition {
             "\(RemoteLogMetadataTopic.name) has no segments for offsets \(first) to \(end - 1), so this "
             + "replica neither uploads nor deletes its segments."
         return RemoteLogFailure(.metadata, message)
+    }
+
+    /// True if the log claims to start before its local segments, although neither the topic's configs nor the remote
+    /// log metadata show that the partition was ever tiered.
+    ///
+    /// Recovery cannot know whether a log without a manifest, such as a log of Apache Kafka, is tiered. Recovery
+    /// therefore assumes that the offsets between the checkpointed start offset and the first segment are remote. The
+    /// checkpoint of a log that is not tiered can be outdated or missing, and the assumption is then wrong (decision
+    /// 0395).
+    var wasNeverTiered: Bool {
+        partition.log.remoteStartOffset != nil && partition.settings.tiering == nil && isLoaded
+            && service.metadata[name.key] == nil && service.metadata.loss == nil
+    }
+
+    /// Starts the log at its first local segment, if the bucket confirms that the partition has no remote segment.
+    func forgetRemoteStartIfBucketIsEmpty() {
+        guard checkingBucket.mayStart(at: context.loop.now) else { return }
+        checkingBucket.isRunning = true
+        let resume = context.callback { [self] (result: Result<Offset?, RemoteStorageError>) in
+            var failure: RemoteLogFailure?
+            switch result {
+            case .failure(let error): failure = RemoteLogFailure(error)
+            case .success(nil): if isCurrent, wasNeverTiered { partition.forgetRemoteSegments() }
+            case .success: failure = RemoteLogFailure(.metadata, Self.unindexedRecordsMessage)
+            }
+            finish(\.checkingBucket, "checkLogStart", failure) {}
+        }
+        service.storage.findUploadedEnd(
+            topic: name.topic.text, topicID: name.key.topicID.uuid, partition: name.key.partition,
+            completion: resume)
     }
 
     /// Makes an elected replica the leader once its log is known to reach the end of the remote segments.

@@ -168,6 +168,7 @@ final class TieredPartition {
             loadMetadata()
             return updateGauges(dueForDeletion: [])
         }
+        guard !wasNeverTiered else { return forgetRemoteStartIfBucketIsEmpty() }
         let lost = remoteLog().lostEpochs()
         if !lost.isEmpty {
             context.node.log.warn("leaderEpochsRestored", ["partition": partition.name])
