@@ -1,6 +1,7 @@
 """Tests that Apache Kafka takes over directories and metadata that contain state which only Martlet writes."""
 
 import glob
+import json
 import os
 import pathlib
 
@@ -12,6 +13,7 @@ from support.storage.set_aside import STORE, entries, exported, make_stray_log
 VALUES = [b"%d:" % number for number in range(5)]
 # The type of the records in __consumer_offsets that retain the committed offsets of a deleted topic.
 RETAINED_OFFSET_TYPE = 0x4D32
+MANIFESTS = "*/.martlet_manifest.deleted"
 
 
 def contents(node, pattern):
@@ -88,6 +90,74 @@ class RetainedData(RollbackTest):
         self.topics("--undelete", "--topic", "original", "--as", "renamed")
         for group in "undeleted", "original":
             wait_until(f"the restored offset of {group}", lambda: committed(self.cluster, group) == [3])
+
+
+class ManifestsAndJournal(RollbackTest):
+    TOPICS = "unchanged", "appended", "compacted", "trimmed", "recreated", "deleted"
+
+    def test_martlet_accepts_the_changes_that_kafka_made_after_a_clean_stop(self):
+        self.change_logs_with_kafka(MixedNode.terminate)
+
+    def test_martlet_does_not_replay_its_journal_over_the_changes_that_kafka_made_after_kill_9(self):
+        self.change_logs_with_kafka(MixedNode.kill)
+
+    def change_logs_with_kafka(self, stop):
+        settings = {"log.cleaner.backoff.ms": 200, "log.initial.task.delay.ms": 0, "log.segment.delete.delay.ms": 0}
+        self.cluster = cluster = self.own(MixedCluster(1, **settings)).start(MARTLET)
+        node = cluster.nodes[1]
+        for topic in self.TOPICS:
+            cluster.create_topic(topic)
+        # The first commit of a log is never journaled, so each record is a commit of its own.
+        for value in VALUES:
+            for topic in self.TOPICS:
+                produce(cluster, topic, [{"key": "key", "value": value}])
+        stop(node)
+        self.assertLessEqual({f"{topic}-0" for topic in self.TOPICS}, {p.parent.name for p in contents(node, MANIFESTS)})
+        self.assertIn(VALUES[-1], b"".join(contents(node, ".martlet_journal").values()))
+
+        node.restart_as(KAFKA)
+        cluster.wait_in_sync()
+        self.assertEqual(list(contents(node, MANIFESTS)), [])
+        self.assertEqual([self.values(topic) for topic in self.TOPICS], [VALUES] * len(self.TOPICS))
+        expected = self.change_topics()
+        node.terminate()
+        cluster.assert_kafka_read_all_records()
+
+        node.restart_as(MARTLET)
+        cluster.wait_in_sync()
+        self.assertEqual(self.topics("--list", "--exclude-internal"), sorted(expected))
+        self.assertEqual({topic: self.values(topic) for topic in expected}, expected)
+        self.assertEqual([entries(node, topic) for topic in self.TOPICS], [[]] * len(self.TOPICS))
+        self.assertNotRegex(node.log_since_start(), r"ERROR|journalIncomplete")
+
+    def change_topics(self):
+        """Changes each log in another way, and returns the values that each remaining topic must have."""
+        cluster = self.cluster
+        produce(cluster, "appended", [{"value": b"new"}])
+        configs = "cleanup.policy=compact,min.cleanable.dirty.ratio=0,segment.ms=1"
+        cluster.tool("configs", "--alter", "--topic", "compacted", "--add-config", configs, implementation=KAFKA)
+
+        def is_compacted():
+            # An append rolls the segment as soon as the broker has applied the new configs.
+            produce(cluster, "compacted", [{"key": "key", "value": b"new"}])
+            return not set(VALUES) & set(self.values("compacted"))
+
+        wait_until("the compaction", is_compacted)
+        cluster.tool("configs", "--alter", "--topic", "compacted", "--add-config", "cleanup.policy=delete")
+        offsets = pathlib.Path(cluster.directory, "offsets.json")
+        offsets.write_text(json.dumps({"version": 1, "partitions": [{"topic": "trimmed", "partition": 0, "offset": 3}]}))
+        cluster.tool("delete-records", "--offset-json-file", str(offsets))
+        for topic in "recreated", "deleted":
+            self.topics("--delete", "--topic", topic)
+        cluster.create_topic("recreated")
+        produce(cluster, "recreated", [{"value": b"new"}])
+        return {
+            "unchanged": VALUES,
+            "appended": [*VALUES, b"new"],
+            "compacted": self.values("compacted"),
+            "trimmed": VALUES[3:],
+            "recreated": [b"new"],
+        }
 
 
 class RegistrationFeatures(RollbackTest):
