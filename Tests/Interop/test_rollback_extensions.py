@@ -112,7 +112,9 @@ class ManifestsAndJournal(RollbackTest):
             for topic in self.TOPICS:
                 produce(cluster, topic, [{"key": "key", "value": value}])
         stop(node)
-        self.assertLessEqual({f"{topic}-0" for topic in self.TOPICS}, {p.parent.name for p in contents(node, MANIFESTS)})
+        self.assertLessEqual(
+            {f"{topic}-0" for topic in self.TOPICS}, {p.parent.name for p in contents(node, MANIFESTS)}
+        )
         self.assertIn(VALUES[-1], b"".join(contents(node, ".martlet_journal").values()))
 
         node.restart_as(KAFKA)
@@ -145,7 +147,9 @@ class ManifestsAndJournal(RollbackTest):
         wait_until("the compaction", is_compacted)
         cluster.tool("configs", "--alter", "--topic", "compacted", "--add-config", "cleanup.policy=delete")
         offsets = pathlib.Path(cluster.directory, "offsets.json")
-        offsets.write_text(json.dumps({"version": 1, "partitions": [{"topic": "trimmed", "partition": 0, "offset": 3}]}))
+        offsets.write_text(
+            json.dumps({"version": 1, "partitions": [{"topic": "trimmed", "partition": 0, "offset": 3}]})
+        )
         cluster.tool("delete-records", "--offset-json-file", str(offsets))
         for topic in "recreated", "deleted":
             self.topics("--delete", "--topic", topic)
