@@ -211,6 +211,29 @@ class Acls(GroupCase):
         self.deny("Create", "--cluster")
         self.eventually(lambda: outcome(validate_only=True) == KafkaError.TOPIC_AUTHORIZATION_FAILED)
 
+    def deletion_error(self, topic):
+        """Requests the deletion of `topic`, and returns the name of the error, or None if the topic was deleted."""
+        from confluent_kafka.admin import AdminClient
+
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
+        error = admin.delete_topics([topic])[topic].exception(20)
+        return error and error.args[0].name()
+
+    def test_delete_acl_on_the_cluster_permits_the_deletion_of_every_topic(self):
+        self.cluster.create_topic("guarded", 1, 3)
+        # The active controller authorizes DeleteTopics, so each ACL applies as soon as the tool has returned.
+        self.deny("Delete", "--topic", "guarded")
+        # The cluster has no ACL yet, and `allow.everyone.if.no.acl.found` does not grant Delete on the cluster.
+        self.assertEqual(self.deletion_error("guarded"), "TOPIC_AUTHORIZATION_FAILED")
+        self.rule("--allow-principal", ANONYMOUS, "--operation", "All", "--cluster")
+        self.assertIsNone(self.deletion_error("guarded"))
+
+    def test_deletion_of_a_missing_topic_reports_its_absence_only_with_a_describe_acl(self):
+        self.deny("Delete", "--topic", "absent")
+        self.assertEqual(self.deletion_error("absent"), "TOPIC_AUTHORIZATION_FAILED")
+        self.rule("--allow-principal", ANONYMOUS, "--operation", "Describe", "--topic", "absent")
+        self.assertEqual(self.deletion_error("absent"), "UNKNOWN_TOPIC_OR_PART")
+
     def test_member_subscribed_to_an_unauthorized_topic_does_not_disrupt_its_group(self):
         from confluent_kafka import KafkaError
 

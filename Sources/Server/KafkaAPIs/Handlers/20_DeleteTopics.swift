@@ -2,6 +2,7 @@ internal import Bytes
 internal import Controller
 internal import InternalRecords
 internal import KRaftServer
+internal import Metadata
 internal import Model
 internal import Ports
 internal import RequestDispatch
@@ -60,11 +61,10 @@ enum DeleteTopicsHandler {
             commitTimeout: Duration(timeoutMs: request.timeoutMs),
             onTimeout: { results, error in results.map { $0.replacingSuccess(with: error) } }
         ) { controller, _ throws(ControllerError) in
-            try controller.deleteTopics(
+            let image = controller.image
+            return try controller.deleteTopics(
                 selectors, at: driver.loop.wallTime,
-                isAllowed: {
-                    access?.authorize(.delete, .topic, $0) != false && access.mayDescribe(topic: $0)
-                },
+                isAllowed: { isAuthorized(toDelete: $0, in: image, access) },
                 isWithinQuota: quota.allows)
         } completion: { outcome in
             var response = DeleteTopicsResponse(throttleTimeMs: quota.throttleTimeMs)
@@ -84,6 +84,18 @@ enum DeleteTopicsHandler {
             }
             completion(response)
         }
+    }
+
+    /// Returns whether the client passes the authorization of one topic. As in Kafka, DELETE on the cluster permits the
+    /// deletion of every topic, and DESCRIBE on a topic is enough to learn that the topic does not exist.
+    private static func isAuthorized(
+        toDelete name: Identifier, in image: MetadataImage, _ access: RequestAuthorizer?
+    ) -> Bool {
+        guard let access, !access.isAllowed(.delete) else { return true }
+        if image.topicID(named: name) == nil, access.isAllowed(.describe, .topic, name) {
+            return true
+        }
+        return access.authorize(.delete, .topic, name) && access.authorize(.describe, .topic, name)
     }
 
     /// Returns the topic name or ID of a DeleteTopics entry, or nil if the entry has both or neither.

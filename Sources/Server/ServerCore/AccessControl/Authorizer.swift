@@ -98,6 +98,8 @@ public final class Authorizer: Sendable {
                 isAllowed = true
             }
         }
+        // DELETE on the cluster overrides the ACLs of every topic, so only an ACL can grant that permission.
+        if kind == .cluster, operation == .delete { return isAllowed }
         return isAllowed || !hasAcl && settings.allowsEveryoneIfNoAclFound
     }
 
