@@ -31,11 +31,7 @@ extension GroupCoordinatorShard {
             )
         }
         try group.checkCapacity(for: request.memberID, limit: context.settings.consumer.maxSize)
-        guard group.supports(request.protocolType, request.protocols),
-            let subscription = request.protocols.first.flatMap({
-                ClassicGroup.subscription(in: $0.metadata)
-            })
-        else {
+        guard group.supports(request.protocolType, request.protocols) else {
             throw GroupRequestError(
                 .inconsistentGroupProtocol,
                 "The member's protocols are incompatible with the group.")
@@ -55,6 +51,12 @@ extension GroupCoordinatorShard {
             }
         } else {
             (id, isReplaced) = (request.memberID, false)
+        }
+        guard let metadata = request.protocols.first?.metadata,
+            let subscription = ClassicGroup.subscription(in: metadata)
+        else {
+            throw GroupRequestError(
+                .inconsistentGroupProtocol, "The member's subscription cannot be decoded.")
         }
         var member = draft.group.members[id] ?? ConsumerMember(id: id)
         member.update(request, subscription)

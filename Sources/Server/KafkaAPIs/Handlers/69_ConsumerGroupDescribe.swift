@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Configuration
 internal import Coordinators
 internal import Groups
 internal import Metadata
@@ -9,14 +10,19 @@ internal import ServerCore
 internal import WireMessages
 
 /// The handler for ConsumerGroupDescribe (v0 and v1), which returns the members, epochs and assignments of consumer
-/// groups (KIP-848).
+/// groups (KIP-848). Every group fails with UNSUPPORTED_VERSION while the consumer protocol is disabled.
 ///
 /// - v1: returns whether each member uses the classic or the consumer protocol (KIP-1099).
 enum ConsumerGroupDescribeHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: ConsumerGroupDescribeRequest = try scope.request()
         let image = scope.shard.context.image
-        scope.describeGroups(request, into: \.groups) { group, coordinator in
+        let settings = scope.shard.context.brokerSettings
+        let isEnabled =
+            image.level(of: FeatureName.groupVersion) >= 1
+            && settings.list("group.coordinator.rebalance.protocols").contains("consumer")
+        scope.describeGroups(request, into: \.groups, isSupported: isEnabled) {
+            group, coordinator in
             group.populate(coordinator.stateMachine.describeConsumer(group.groupID), image)
         }
     }
@@ -47,7 +53,8 @@ extension ConsumerGroupDescribeResponse.DescribedGroup: GroupDescription {
                 memberID: member.id, instanceID: member.instanceID, rackID: member.rackID,
                 memberEpoch: member.epoch, clientID: member.client.id,
                 clientHost: member.client.host, subscribedTopicNames: member.topics,
-                subscribedTopicRegex: member.pattern, assignment: .init(member.assigned, image),
+                subscribedTopicRegex: member.pattern ?? "",
+                assignment: .init(member.assigned, image),
                 targetAssignment: .init(member.target, image), memberType: member.isClassic ? 0 : 1)
         }
     }

@@ -54,7 +54,7 @@ public struct ConsumerHeartbeat: Equatable, Sendable {
             if owned?.isEmpty != true {
                 return invalid("TopicPartitions must be empty when (re-)joining.")
             }
-            if topics == nil, pattern?.isEmpty != false {
+            if topics == nil, pattern == nil {
                 return invalid(
                     "Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when "
                         + "(re-)joining.")
