@@ -40,12 +40,12 @@ extension Controller {
         var errors: [Identifier: ControllerError] = [:]
         for alteration in alterations where errors[alteration.key.user] == nil {
             do throws(ControllerError) {
+                try check(alteration)
                 if named.isRepeated(alteration.key) {
                     throw ControllerError(
                         .duplicateResource,
                         "A user credential cannot be altered twice in the same request")
                 }
-                try check(alteration)
             } catch {
                 errors[alteration.key.user] = error
             }

@@ -120,7 +120,7 @@ extension Controller {
         }
         guard name != TopicPartition.metadata.topic else {
             throw ControllerError(
-                .topicAuthorizationFailed, "The topic '\(name)' is reserved for cluster metadata.")
+                .invalidRequest, "The topic '\(name)' is reserved for cluster metadata.")
         }
         if draft.image.topicID(named: name) != nil {
             throw ControllerError(.topicAlreadyExists, "Topic '\(name)' already exists.")

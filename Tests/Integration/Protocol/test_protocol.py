@@ -22,8 +22,9 @@ pytestmark = pytest.mark.core
 
 NONE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, UNSUPPORTED = 0, 1, 3, 6, 35
 INVALID_REQUEST, SESSION_NOT_FOUND, SESSION_EPOCH, FENCED_EPOCH, UNKNOWN_EPOCH = 42, 70, 71, 74, 75
-OUT_OF_ORDER_SEQUENCE = 45
+INVALID_TOPIC, OUT_OF_ORDER_SEQUENCE, LOG_DIR_NOT_FOUND = 17, 45, 57
 INVALID_UPDATE_VERSION, NOT_ENOUGH_REPLICAS, NO_REASSIGNMENT = 95, 19, 85
+UNACCEPTABLE_CREDENTIAL = 93
 NO_TOPIC = uuid.UUID(int=0)
 
 
@@ -627,6 +628,34 @@ class Protocol(unittest.TestCase):
             states = first.active_producers
             self.assertEqual([state.last_sequence for state in states], [2])
             self.assertEqual(states[0].current_txn_start_offset, -1)
+
+    def test_describe_producers_distinguishes_an_invalid_topic_name_from_a_missing_topic(self):
+        requested = admin.DescribeProducersRequest.TopicRequest
+        topics = [requested(name=name, partition_indexes=[0]) for name in ("not valid", "missing")]
+        request = admin.DescribeProducersRequest(topics=topics)
+        reply = self.call(self.connect(1), request, admin.DescribeProducersResponse, 0)
+        self.assertEqual([topic.partitions[0].error_code for topic in reply.topics], [INVALID_TOPIC, UNKNOWN_TOPIC])
+
+    def test_alter_replica_log_dirs_reports_an_unknown_directory_before_a_missing_topic(self):
+        topics = [{"Name": "missing", "Partitions": [0]}]
+        for path, error in (
+            ("/unknown", LOG_DIR_NOT_FOUND),
+            (self.cluster.nodes[1].properties["log.dirs"], UNKNOWN_TOPIC),
+        ):
+            reply = self.connect(1).call("AlterReplicaLogDirs", 2, Dirs=[{"Path": path, "Topics": topics}])
+            self.assertEqual(reply["Results"][0]["Partitions"][0]["ErrorCode"], error)
+
+    def test_alter_replica_log_dirs_rejects_a_topic_whose_name_does_not_fit_in_a_directory_name(self):
+        # The name of a future log's directory has 255 bytes, and its suffix needs 42 bytes for partition 0.
+        topics = [{"Name": "t" * length, "Partitions": [0]} for length in (213, 214)]
+        directory = {"Path": self.cluster.nodes[1].properties["log.dirs"], "Topics": topics}
+        results = self.connect(1).call("AlterReplicaLogDirs", 2, Dirs=[directory])["Results"]
+        self.assertEqual([result["Partitions"][0]["ErrorCode"] for result in results], [UNKNOWN_TOPIC, INVALID_TOPIC])
+
+    def test_repeated_scram_deletion_for_an_empty_user_name_is_an_unacceptable_credential(self):
+        deletions = [{"Name": "", "Mechanism": 1}] * 2
+        (result,) = self.connect(1).call("AlterUserScramCredentials", 0, Deletions=deletions)["Results"]
+        self.assertEqual(result["ErrorCode"], UNACCEPTABLE_CREDENTIAL)
 
     def test_list_config_resources_filters_by_resource_type(self):
         topic = self.topic()

@@ -60,7 +60,7 @@ struct TopicTests {
                 .invalidTopicException
             ),
             (NewTopic(name: "a_b"), .invalidTopicException),
-            (NewTopic(name: "__cluster_metadata"), .topicAuthorizationFailed),
+            (NewTopic(name: "__cluster_metadata"), .invalidRequest),
             (NewTopic(name: "a.b"), .topicAlreadyExists),
             (NewTopic(name: "t", partitions: 0), .invalidPartitions),
             (NewTopic(name: "t", partitions: 1_000_000), .policyViolation),

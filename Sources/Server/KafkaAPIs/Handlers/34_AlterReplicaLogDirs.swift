@@ -3,6 +3,7 @@ internal import Configuration
 internal import Controller
 internal import Coordinators
 internal import LogManager
+internal import LogStorage
 internal import Metadata
 internal import Model
 internal import Ports
@@ -21,7 +22,15 @@ enum AlterReplicaLogDirsHandler {
     private struct ReplicaMove: Sendable {
         let name: TopicPartition
         let target: LogDirectoryHandle?
-        let isTargetCordoned: Bool
+        /// The reason why the target directory accepts no replica, or nil if the directory is usable.
+        let targetError: ErrorCode?
+
+        /// The error that does not depend on the state of the replica. The name of the future log's directory must
+        /// contain the whole topic name, because a restarted broker derives the partition from the directory name.
+        var requestError: ErrorCode? {
+            LogDirectoryName.future(name, .zero).hasPrefix("\(name).")
+                ? targetError : .invalidTopicException
+        }
     }
 
     static func handle(_ scope: RequestScope) throws(DecodeError) {
@@ -33,7 +42,13 @@ enum AlterReplicaLogDirsHandler {
             let target = shard.replicaManager.storage.directories.first {
                 shard.context.node.world.absolutePath($0.path) == directory.path
             }
-            let isCordoned = target.map { !$0.isOffline && cordoned.contains($0.path) } ?? false
+            let targetError: ErrorCode? =
+                switch target {
+                case nil: .logDirNotFound
+                case let target? where target.isOffline: .kafkaStorageError
+                case let target? where cordoned.contains(target.path): .invalidReplicaAssignment
+                case _?: nil
+                }
             for topic in directory.topics {
                 let id = shard.context.image.topicID(named: topic.name)
                 for partition in topic.partitions {
@@ -42,16 +57,16 @@ enum AlterReplicaLogDirsHandler {
                             key: id.map { PartitionKey($0, partition) },
                             query: ReplicaMove(
                                 name: TopicPartition(topic.name, partition), target: target,
-                                isTargetCordoned: isCordoned)))
+                                targetError: targetError)))
                 }
             }
         }
         PartitionQuery.run(on: shard.replicaManager, items) { move in
-            guard !move.isTargetCordoned else { return (move.name, .invalidReplicaAssignment) }
+            if let error = move.requestError { return (move.name, error) }
             setPreferredLogDirectory(move, in: shard.replicaManager.storage)
             return (move.name, .unknownTopicOrPartition)
         } handler: { replicaManager, key, move in
-            guard !move.isTargetCordoned else { return (move.name, .invalidReplicaAssignment) }
+            if let error = move.requestError { return (move.name, error) }
             let error = replicaManager.move(key, to: move.target)
             if error == .replicaNotAvailable {
                 setPreferredLogDirectory(move, in: replicaManager.storage)
@@ -86,8 +101,8 @@ enum AlterReplicaLogDirsHandler {
 extension ReplicaManager {
     /// Starts moving a replica that this shard owns to the log directory `target`.
     fileprivate func move(_ key: PartitionKey, to target: LogDirectoryHandle?) -> ErrorCode {
-        guard let target else { return .logDirNotFound }
-        guard !target.isOffline else { return .kafkaStorageError }
+        // The directory can fail while the request is passed to this shard.
+        guard let target, !target.isOffline else { return .kafkaStorageError }
         guard let partition = partitions[key] else { return .replicaNotAvailable }
         guard !partition.isOffline else { return .kafkaStorageError }
         // A full directory is a valid target only if the replica is already in it.

@@ -1,4 +1,5 @@
 internal import Bytes
+internal import Controller
 internal import LogStorage
 internal import Metadata
 internal import Model
@@ -88,8 +89,10 @@ enum DescribeProducersHandler {
         var next = results.makeIterator()
         for topic in request.topics {
             var entry = DescribeProducersResponse.TopicResponse(name: topic.name)
+            let hasValidName = TopicNameValidator.validationError(in: topic.name) == nil
             for _ in topic.partitionIndexes {
-                guard let result = next.next() else { break }
+                guard var result = next.next() else { break }
+                if !hasValidName { result.error = .invalidTopicException }
                 entry.partitions.append(
                     .init(
                         partitionIndex: result.index, errorCode: result.error,
