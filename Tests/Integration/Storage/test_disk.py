@@ -185,6 +185,18 @@ class FullDisk(unittest.TestCase):
         _, failed = self.write(self.producer(**{"message.timeout.ms": 1000}), "orders", 1)
         self.assertTrue(failed, "an ordinary write used the reserved space")
 
+    def test_a_node_restarts_and_serves_its_records_after_another_program_has_used_all_inodes(self):
+        self.begin(inodes=512)
+        self.cluster.create_topic("orders")
+        acknowledged, _ = self.write(self.producer(), "orders", 5)
+        self.node.kill()
+        with self.assertRaises(OSError):
+            for number in range(512):
+                open(os.path.join(self.node.properties["log.dirs"], f"filler-{number}"), "x").close()
+        self.node.start()
+        self.node.wait_ready(90)
+        self.assertEqual(set(self.read("orders", 5)), set(acknowledged.values()))
+
     def test_deleted_topics_yield_before_the_inodes_run_out(self):
         self.begin(inodes=512)
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})

@@ -38,9 +38,9 @@ package struct FileSystemUsage: Equatable, Sendable {
             ofInodes ?? .ample)
     }
 
-    /// Returns true if `bytes` bytes are free, and the inodes for a few logs.
-    func hasSpace(for bytes: Int64) -> Bool {
-        freeBytes >= bytes && inodes?.free ?? .max >= Self.freeInodesMin
+    /// Returns true if `bytes` bytes are free, and the inodes for a few logs in addition to `extraInodes`.
+    func hasSpace(for bytes: Int64, extraInodes: Int64 = 0) -> Bool {
+        freeBytes >= bytes && inodes?.free ?? .max >= Self.freeInodesMin + extraInodes
     }
 }
 

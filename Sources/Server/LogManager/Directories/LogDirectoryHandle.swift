@@ -110,7 +110,9 @@ package final class LogDirectoryHandle: Sendable {
 
     /// Returns true if the disk has the space that the directory needs to restore its reserve and to accept appends.
     package func hasSpaceForAppends(_ usage: FileSystemUsage) -> Bool {
-        usage.hasSpace(for: Self.freeBytesMin + (reserve?.missingBytes ?? 0))
+        usage.hasSpace(
+            for: Self.freeBytesMin + (reserve?.missingBytes ?? 0),
+            extraInodes: reserve?.missingInodes ?? 0)
     }
 
     /// Measures the disk. Clears the full state and returns true if enough space is free again. Blocks on disk I/O.

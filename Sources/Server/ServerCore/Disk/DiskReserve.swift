@@ -8,6 +8,8 @@ internal import Synchronization
 ///
 /// When such a write runs out of space, the file shrinks by one step. Each `Purpose` must leave a part of the reserve
 /// to the more important purposes. All other appends on that disk are blocked until the reserve has been restored.
+///
+/// If the file system has a fixed number of inodes, each step also holds one inode in the form of an empty file.
 public final class DiskReserve: Sendable {
     /// The kinds of writes that may use the reserve, from the least to the most important.
     public enum Purpose: Sendable {
@@ -38,6 +40,7 @@ public final class DiskReserve: Sendable {
     /// The size in bytes of the complete reserve.
     public let size: Int64
     private let path: String
+    private let reservesInodes: Bool
     private let fileSystem: any FileSystem
     /// The number of steps that the file holds. The lock also orders the changes of the file.
     private let heldSteps: Mutex<Int64>
@@ -52,6 +55,7 @@ public final class DiskReserve: Sendable {
         path = Self.path(in: directory)
         self.fileSystem = fileSystem
         self.releasing = releasing
+        reservesInodes = try fileSystem.inodeCounts(at: directory) != nil
         let known = try Self.size(in: directory, on: fileSystem) ?? 0
         let share = try fileSystem.totalBytes(at: directory) / Self.diskSizeDivisor
         let step = min(max(share, known, Self.sizeMin), Self.sizeMax) / Self.stepCount
@@ -77,6 +81,14 @@ public final class DiskReserve: Sendable {
     /// The free space that `allocate` needs.
     public var missingBytes: Int64 { size - heldSteps.withLock { $0 } * stepSize }
 
+    /// The free inodes that `allocate` needs.
+    public var missingInodes: Int64 {
+        reservesInodes ? Self.stepCount - heldSteps.withLock { $0 } : 0
+    }
+
+    /// Returns the path of the empty file that holds the inode of a step. The steps are numbered from 0.
+    private func inodePath(ofStep step: Int64) -> String { "\(path).\(step)" }
+
     /// Returns false if a more important purpose has begun to use its own part of the reserve. The free space of the
     /// disk then belongs to that purpose.
     public func admits(_ purpose: Purpose) -> Bool {
@@ -86,6 +98,9 @@ public final class DiskReserve: Sendable {
     /// Allocates the complete reserve. Blocks on disk I/O. Throws `noSpace` if the disk is full.
     public func allocate() throws(FileError) {
         try heldSteps.withLock { steps throws(FileError) in
+            for step in 0..<Self.stepCount where reservesInodes {
+                try fileSystem.open(inodePath(ofStep: step), .create).close()
+            }
             let file = try fileSystem.open(path, .create)
             defer { file.close() }
             try file.preallocate(upTo: size)
@@ -102,6 +117,7 @@ public final class DiskReserve: Sendable {
             guard steps > purpose.keptSteps else { return false }
             releasing()
             steps -= 1
+            if reservesInodes { try fileSystem.removeTree(inodePath(ofStep: steps)) }
             // The last step also frees the file's inode. An operator may have removed the file to free space.
             guard steps > 0, fileSystem.exists(path) else {
                 try fileSystem.removeTree(path)
