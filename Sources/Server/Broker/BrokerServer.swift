@@ -185,6 +185,11 @@ public final class BrokerServer: Sendable {
         cluster.post { [socketServer, diskUsageMonitor] controlPlane in
             diskUsageMonitor.start()
             controlPlane.failed = failed
+            if node.configuration.isController {
+                logMaintenance.take().metadataEnd = { [weak quorum = controlPlane.quorum] in
+                    quorum?.committedDurableEnd ?? .zero
+                }
+            }
             controlPlane.checkpointsRequested = { logMaintenance.take().requestCheckpoints() }
             controlPlane.serving = {
                 do throws(StartError) {

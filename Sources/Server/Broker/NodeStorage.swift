@@ -65,7 +65,11 @@ final class NodeStorage {
         directory.markFull()
         log.error("diskFull", ["directory": path, "cause": "no free space or inodes at startup"])
         for _ in 0..<startupSteps {
-            guard try fileSystem.freeBytes(at: path) < reserve.size / 4 else { return }
+            let usage = try FileSystemUsage(at: path, on: fileSystem)
+            guard usage.freeBytes < reserve.size / 4 || usage.inodes?.free ?? .max < startupSteps
+            else {
+                return
+            }
             try reserve.release(for: .metadata)
         }
     }
@@ -98,7 +102,7 @@ final class NodeStorage {
                 in: metadataDirectory.directory.path, configuration, on: world.fileSystem,
                 now: world.dataLoops[0].wallTime)
             metadata.reserve = metadataDirectory.handle.reserve
-            try metadata.updateMarkers(
+            let isRolledBack = try metadata.updateMarkers(
                 configuration,
                 partitionDirectories: checked.replicaDirectories.map(\.directory.path))
             let opening = metadata.log.recoveryReport
@@ -116,6 +120,7 @@ final class NodeStorage {
                         "fault": opening.firstCorruption ?? "none",
                     ])
             }
+            if isRolledBack { log.metadataLogRolledBack(to: metadata.log.logEndOffset) }
             if metadata.dataLossMarker.exists, configuration.isController {
                 log.warn(
                     "metadataLogDataLost",
@@ -132,5 +137,20 @@ final class NodeStorage {
         } catch {
             throw StartError(error.description)
         }
+    }
+}
+
+extension Log {
+    /// Logs that the metadata log is shorter than it was in an earlier run of the node.
+    fileprivate func metadataLogRolledBack(to end: Offset) {
+        warn(
+            "metadataLogRolledBack",
+            [
+                "logEnd": end.rawValue,
+                "cause": "The metadata directory is older than the node's other log directories.",
+                "remedy":
+                    "The node fetches the newer metadata from the other controllers. If it is the only "
+                    + "controller, check the topics, their configs and the ACLs for lost changes.",
+            ])
     }
 }

@@ -29,6 +29,18 @@ public struct OffsetCheckpoint: Sendable {
 
     /// Like `read`, but also returns whether Kafka last wrote the file.
     func contents() throws(LogError) -> (offsets: [TopicPartition: Offset], writtenByKafka: Bool) {
+        var contents = try allEntries()
+        contents.offsets[.metadata] = nil
+        return contents
+    }
+
+    /// Reads the entry of the metadata log, which `read` omits. A controller adds this entry to the high watermark
+    /// checkpoint of each log directory (decision 0392). Apache Kafka ignores the entry.
+    public func metadataOffset() throws(LogError) -> Offset? { try allEntries().offsets[.metadata] }
+
+    private func allEntries() throws(LogError) -> (
+        offsets: [TopicPartition: Offset], writtenByKafka: Bool
+    ) {
         guard let bytes = try file.read() else { return ([:], false) }
         // Kafka creates its checkpoint files empty, and fills them at the first checkpoint.
         guard !bytes.isEmpty else { return ([:], true) }

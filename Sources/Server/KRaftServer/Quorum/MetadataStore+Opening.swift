@@ -60,25 +60,33 @@ extension MetadataStore {
         }
     }
 
-    /// Creates or removes the marker files that restrict the elections of a controller without metadata (decision
-    /// 0146). Call this before the Raft state machine is created.
+    /// Creates or removes the marker files that restrict the elections of a controller that may have lost records or
+    /// its vote (decisions 0146 and 0392). Call this before the Raft state machine is created.
     ///
     /// - Parameter partitionDirectories: The log directories that hold the node's partitions. A partition log proves
     ///   that the node has lost its metadata, unless a restore wrote the log. A node without partition logs may be new.
+    /// - Returns: True if the log is shorter than it was in an earlier run of the node.
+    @discardableResult
     package func updateMarkers(
         _ configuration: NodeConfiguration, partitionDirectories: [String]
-    ) throws(MetadataStoreError) {
-        guard configuration.isController else { return }
+    ) throws(MetadataStoreError) -> Bool {
+        guard configuration.isController else { return false }
         let isEmpty = try self.isEmpty()
+        let isRolledBack = isEmpty ? false : try detectRollback(partitionDirectories)
         // Only a combined node that knows no other controller has no reason to wait for other nodes.
         var isAlone = false
-        if isEmpty, configuration.isBroker, configuration.bootstrapServers.count <= 1 {
+        if isEmpty || isRolledBack, configuration.isBroker,
+            configuration.bootstrapServers.count <= 1
+        {
             isAlone = try Self.voters(configuration, files) == [configuration.nodeID]
         }
         let restoredMarker = "\(directory)/\(QuorumMarkerName.restored)"
         let isRestored = fileSystem.exists(restoredMarker)
         var hasPartitions = false
+        var hasLostVote = false
         do throws(LogError) {
+            // A replica persists its term before it appends its first record.
+            if log.logEndOffset > .zero { hasLostVote = try files.readQuorumState() == nil }
             for path in partitionDirectories where isEmpty && !isRestored && !hasPartitions {
                 hasPartitions = try !LogDirectory.logs(in: path, on: fileSystem).isEmpty
             }
@@ -90,14 +98,38 @@ extension MetadataStore {
             if !configuration.settings.flag("controller.quorum.wait.for.all.voters") {
                 if newVoterMarker.exists { try newVoterMarker.remove() }
                 if isEmpty, dataLossMarker.exists { try dataLossMarker.remove() }
-            } else if hasPartitions {
+            } else if hasPartitions || isRolledBack && !isAlone {
                 try dataLossMarker.write()
-            } else if isEmpty, !isAlone {
+            } else if isEmpty && !isAlone || hasLostVote {
                 try newVoterMarker.write()
             }
         } catch {
             throw .log(.file(error))
         }
+        return isRolledBack
+    }
+
+    /// Returns true if the log ends below the offset that the high watermark checkpoints store for it, for example
+    /// because the metadata directory was restored from an old snapshot. Otherwise sets `checkpointedEnd`.
+    private func detectRollback(_ partitionDirectories: [String])
+        throws(MetadataStoreError) -> Bool
+    {
+        var checkpointed = Offset.zero
+        for path in partitionDirectories {
+            do throws(LogError) {
+                let offset = try OffsetCheckpoint(.highWatermark, in: path, on: fileSystem)
+                    .metadataOffset()
+                checkpointed = max(checkpointed, offset ?? .zero)
+            } catch {
+                // The log loader reports the corrupt file or the failed directory.
+                continue
+            }
+        }
+        guard max(log.logEndOffset, try snapshots().last?.offset ?? .zero) < checkpointed else {
+            checkpointedEnd = checkpointed
+            return false
+        }
+        return true
     }
 
     /// Returns true if the store has no records, and no snapshot other than the snapshot that formatting writes.

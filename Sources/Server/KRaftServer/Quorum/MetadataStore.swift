@@ -44,6 +44,8 @@ package final class MetadataStore {
     let openedAt: Timestamp
     package let dataLossMarker: DataLossMarker
     let newVoterMarker: NewVoterMarker
+    /// The offset that the high watermark checkpoints stored for the metadata log at startup, if the log reaches it.
+    var checkpointedEnd = Offset.zero
     /// The disk space reserved for the metadata log.
     package var reserve: DiskReserve?
     /// The writer of the snapshot that is being downloaded from the leader, if any.

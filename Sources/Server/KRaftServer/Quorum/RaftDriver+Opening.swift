@@ -1,12 +1,18 @@
 internal import Bytes
 internal import LogStorage
 internal import Metadata
-internal import Model
+package import Model
 internal import Raft
 internal import Records
 
 /// Recovery of the Raft state from disk at startup.
 extension RaftDriver {
+    /// The offset below which the local log is both committed and synced. The log never again ends below this offset
+    /// unless it has lost records.
+    package var committedDurableEnd: Offset {
+        max(store.checkpointedEnd, query { min($0.highWatermark ?? .zero, $0.log.durableEnd) })
+    }
+
     /// Reads the log's offsets, epochs and voter history, and loads the newest snapshot.
     static func open(
         _ store: MetadataStore, _ configured: VoterSet

@@ -29,6 +29,9 @@ package final class LogMaintenanceScheduler {
     /// The earliest time for the next periodic high watermark checkpoint of each directory.
     private var nextHighWatermarkCheckpoint: [DirectoryID: Instant] = [:]
 
+    /// Returns the offset that the high watermark checkpoints store for the metadata log, or zero to store none.
+    package var metadataEnd: () -> Offset = { .zero }
+
     package init(
         node: Node, shards: [LoopBound<any LogMaintainer>], directories: [LockedLogDirectory]
     ) {
@@ -226,6 +229,16 @@ package final class LogMaintenanceScheduler {
         }
     }
 
+    /// Returns the entries of one checkpoint file.
+    private func rows(
+        _ kind: OffsetCheckpoint.Kind, of directory: DirectoryID,
+        in offsets: CheckpointOffsetCollector.Offsets
+    ) -> [TopicPartition: Offset] {
+        var rows = offsets[kind]?[directory] ?? [:]
+        if kind == .highWatermark, metadataEnd() > .zero { rows[.metadata] = metadataEnd() }
+        return rows
+    }
+
     /// Writes one directory's checkpoint files on its flusher, then notifies the logs that are waiting for them.
     private func write(
         _ kinds: [OffsetCheckpoint.Kind], _ gathered: CollectedOffsets, to open: LockedLogDirectory,
@@ -237,7 +250,7 @@ package final class LogMaintenanceScheduler {
         // Offset collections can complete out of order. An older one must not overwrite a newer one, because it could
         // raise a recovery point that a truncation has lowered since.
         let own = kinds.filter { newestCollection[$0] == number }
-            .map { (kind: $0, rows: gathered.offsets[$0]?[id] ?? [:]) }
+            .map { (kind: $0, rows: rows($0, of: id, in: gathered.offsets)) }
         // A round that skips a file does not count, because the newer collection may not be written to this directory.
         let isComplete = own.count == kinds.count
         open.handle.flusher.perform { [shards] in
@@ -337,14 +350,13 @@ package final class LogMaintenanceScheduler {
             }, on: loop)
         for open in directories {
             let id = open.handle.id
+            let files = Self.kinds.map { ($0, rows($0, of: id, in: result.offsets)) }
             // Queue behind the flusher's pending work, so that an older checkpoint cannot overwrite this one.
             open.handle.flusher.perform {
                 defer { last.post { $0() } }
                 guard !open.handle.isOffline else { return }
                 do throws(FileError) {
-                    for kind in Self.kinds {
-                        try open.directory.write(kind, result.offsets[kind]?[id] ?? [:])
-                    }
+                    for (kind, rows) in files { try open.directory.write(kind, rows) }
                     guard !result.failed.contains(id) else { return }
                     try open.directory.markCleanShutdown(brokerEpoch: epoch)
                 } catch {
