@@ -9,7 +9,7 @@ internal import Synchronization
 ///
 /// This class is thread-safe. The descriptor is reference-counted, so `close` takes effect only after running calls and
 /// queued sends have completed. The class does no buffering of its own and relies on the page cache.
-public final class LinuxFile: File {
+public final class LinuxFile: PageCachedFile {
     /// The maximum number of buffers in one vectored system call.
     static let partsMax = Int(MARTLET_IOV_MAX)
     /// Reads longer than this many bytes are clamped to the file size before the buffer is allocated.
@@ -24,8 +24,9 @@ public final class LinuxFile: File {
     /// Whether the file tracks which byte ranges were read from disk and have not been verified yet.
     private let isWatched = Atomic<Bool>(false)
     private let unchecked = Mutex(UnverifiedRanges())
-    /// Whether the file has ranges that were read from disk and are not verified yet. It lets the zero-copy send path
-    /// skip the lock.
+    /// The unverified bytes that were in the file before this process opened it. They are not evicted at `close`.
+    private let inherited = Mutex(UnverifiedRanges())
+    /// Whether `unchecked` or `inherited` has a range. It lets the zero-copy send path skip the locks.
     private let hasUnchecked = Atomic<Bool>(false)
 
     /// Takes ownership of an open descriptor.
@@ -163,20 +164,35 @@ public final class LinuxFile: File {
         guard isWatched.load(ordering: .relaxed) else { return }
         let page = Self.pageSize
         let pages = start / page * page..<(end + page - 1) / page * page
-        unchecked.withLock { $0.insert(pages) }
-        hasUnchecked.store(true, ordering: .releasing)
+        unchecked.withLock { unchecked in
+            unchecked.insert(pages)
+            hasUnchecked.store(true, ordering: .releasing)
+        }
+    }
+
+    public func markCachedBytesUnverified(below end: Int64) {
+        unchecked.withLock { _ in
+            inherited.withLock { $0.insert(0..<end) }
+            hasUnchecked.store(true, ordering: .releasing)
+        }
     }
 
     public func markVerified(_ range: Range<Int64>) {
         guard hasUnchecked.load(ordering: .relaxed) else { return }
         unchecked.withLock { unchecked in
             unchecked.remove(range)
-            if unchecked.isEmpty { hasUnchecked.store(false, ordering: .relaxed) }
+            let hasInherited = inherited.withLock { inherited in
+                inherited.remove(range)
+                return !inherited.isEmpty
+            }
+            if unchecked.isEmpty, !hasInherited { hasUnchecked.store(false, ordering: .relaxed) }
         }
     }
 
     private func isUnchecked(_ range: Range<Int64>) -> Bool {
-        hasUnchecked.load(ordering: .acquiring) && unchecked.withLock { $0.overlaps(range) }
+        guard hasUnchecked.load(ordering: .acquiring) else { return false }
+        return unchecked.withLock { $0.overlaps(range) }
+            || inherited.withLock { $0.overlaps(range) }
     }
 
     public func isResident(at offset: Int64, count: Int) -> Bool {

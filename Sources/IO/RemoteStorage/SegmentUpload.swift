@@ -1,6 +1,13 @@
 public import Bytes
 public import Model
 public import Ports
+public import Records
+
+/// A check of the header fields that the CRC of a batch does not cover. It receives all batches of a segment in order.
+public protocol BatchHeaderCheck: Sendable {
+    /// Returns false if the batch, or an earlier batch, has a wrong base offset or leader epoch.
+    mutating func accepts(_ batch: RecordBatchHeader) -> Bool
+}
 
 /// A sealed segment with its indexes, which is the input of `RemoteStorageManager.upload`.
 public struct SegmentUpload: Sendable {
@@ -51,6 +58,8 @@ public struct SegmentUpload: Sendable {
     /// The number of bytes between two entries of the offset index. If this value is set and `log` is a file, the
     /// upload builds the offset index and the time index from the batches, so that the indexes match the batches.
     public var indexInterval: Int?
+    /// The check that the batches must pass in addition to their CRCs, if `log` is a file.
+    public var headerCheck: (any BatchHeaderCheck)?
     /// Called on a thread of the store if the batch that should contain the given offset is corrupt.
     public var onCorruption: (@Sendable (Offset) -> Void)?
 

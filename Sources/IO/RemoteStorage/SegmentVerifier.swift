@@ -15,6 +15,7 @@ struct SegmentVerifier {
     private var position = 0
     private var nextOffset: Offset
     private let onCorruption: (@Sendable (Offset) -> Void)?
+    private var headerCheck: (any BatchHeaderCheck)?
     private(set) var indexBuilder: SegmentIndexBuilder?
 
     /// Returns nil if the segment is not read from a file.
@@ -22,6 +23,7 @@ struct SegmentVerifier {
         guard case .file(let file, _) = upload.log else { return nil }
         (source, path, endOffset) = (upload.log, file.path, upload.summary.endOffset)
         (nextOffset, onCorruption) = (upload.name.startOffset, upload.onCorruption)
+        headerCheck = upload.headerCheck
         indexBuilder = upload.indexInterval.map {
             SegmentIndexBuilder(baseOffset: upload.name.startOffset, interval: $0)
         }
@@ -55,6 +57,10 @@ struct SegmentVerifier {
             // The CRC does not cover the base offset.
             guard batch.baseOffset >= nextOffset, batch.lastOffset <= endOffset else {
                 throw corruption(at: position, "its offsets are out of order")
+            }
+            guard headerCheck?.accepts(batch) != false else {
+                throw corruption(
+                    at: position, "a base offset or a leader epoch contradicts the manifest")
             }
             indexBuilder?.add(batch, at: position)
             (position, nextOffset) = (batchEnd, batch.nextOffset)

@@ -37,6 +37,7 @@ package final class RecoveryManager: CorruptionListener {
 
     package func watchDamagedRanges(of key: PartitionKey) {
         scrubber?.watchDamagedRanges(of: key)
+        scrubber?.gapChecker.watch(key)
     }
 
     package func watchCorruptRanges(of key: PartitionKey) { scrubber?.watchCorruptRanges(of: key) }

@@ -36,7 +36,7 @@ final class OnDiskJournalView {
     func batches(ofLogWith head: ManifestHead, in range: Range<Offset>) -> [Batch] {
         refresh()
         let all = batches[LogKey(id: head.logID.uuid, generation: head.generation)] ?? []
-        let start = max(head.syncedPoint.offset, range.lowerBound)
+        let start = max(head.replayStart.offset, range.lowerBound)
         return Array(
             all[all.firstIndexAfter { $0.fingerprint.nextOffset > start }...]
                 .prefix { $0.fingerprint.baseOffset < range.upperBound })

@@ -131,7 +131,12 @@ struct RecoveryHistory {
     /// Compacts the log. The cleaner checkpoint is often lost, as it is when the topic's policy becomes `delete`.
     private mutating func compact() throws {
         try test.close(epoch: epoch)
-        try test.clean()
+        let compactedEnd = try test.clean()?.cleanedUpTo ?? .zero
+        // A replay of the journal must never write into a compacted segment, however many spans the head omits.
+        let stored = try ManifestHead.read(in: TestLog.directory, on: system)
+        for head in [stored, log.manifestHead] {
+            try #require(head?.replayStart.segment ?? compactedEnd >= compactedEnd)
+        }
         guard random.nextInt(2) == 0 else { return }
         log.resetCleanerOffset()
         test.saved.cleanedUpTo = .zero
@@ -187,7 +192,10 @@ struct RecoveryHistory {
 
     // MARK: Restarting
 
-    mutating func open(_ history: LogCheckpointState) throws {
+    /// Opens the log in a new process.
+    ///
+    /// - Parameter confirmsGaps: True if another replica confirms the gaps of an adopted log at once.
+    mutating func open(_ history: LogCheckpointState, confirmsGaps: Bool = true) throws {
         let store = SetAsideStore(in: "/data", on: system)
         try store.removeIncompleteEntries()
         var configuration = test.configuration
@@ -199,6 +207,7 @@ struct RecoveryHistory {
             on: system,
             now: Timestamp(Int64(random.nextInt(1 << 30))))
         try log.setHasOtherReplicas(hasOtherReplicas)
+        if confirmsGaps { try log.confirmGaps() }
         branches.formUnion(log.recoveryReport.branches)
         // The owner lowers the checkpoint before the next append.
         if log.isRecoveryPointLowered { try checkpoint() }

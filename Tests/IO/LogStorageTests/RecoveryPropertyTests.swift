@@ -214,6 +214,84 @@ struct RecoveryPropertyTests {
         for _ in 0..<10 { try history.step() }
     }
 
+    @Test(arguments: [Damage.shortenedSegment, .removedSegment], 0..<25)
+    func `a log that loses batches together with its manifest is never whole`(
+        damage: Damage, seed: Int
+    ) throws {
+        var history = try syncedHistory(seed: seed)
+        // Tiered storage may have the records before the first local segment.
+        try history.log.forgetRemoteSegments()
+        try history.log.roll(now: 1000)
+        try history.appendAsLeader()
+        try history.checkpoint()
+        let batches = try history.test.readAll()
+        var checkpoints = LogCheckpointState()
+        try inflict(damage, on: &history, batches) { checkpoints = try stop(&$0) }
+        try history.test.removeManifest()
+        checkpoints.expectsManifest = true
+        try history.open(checkpoints, confirmsGaps: false)
+        // The broker must not be preferred in an election, and the lost offsets must stay suspect after a restart.
+        for _ in 0..<2 {
+            let (log, health) = (history.log, history.log.health)
+            let suspect = health.unconfirmedGaps + health.damagedRanges.map(\.offsets)
+            let unnoticed = try batches.filter { batch in
+                guard batch.baseOffset < log.logEndOffset,
+                    !suspect.contains(where: { $0.contains(batch.lastOffset) })
+                else { return false }
+                let slice = try log.read(
+                    from: batch.lastOffset, upTo: log.logEndOffset, maxBytes: 1, minOneBatch: true)
+                return try slice.isEmpty || RecordBatchView(slice.load()).header != batch
+            }
+            #expect(health.isIncomplete && unnoticed.isEmpty, "\(health)")
+            try history.checkpoint()
+            history.test.saved.logStartOffset = checkpoints.logStartOffset
+            try history.open(history.test.saved, confirmsGaps: false)
+        }
+        for gap in history.log.health.unconfirmedGaps {
+            try history.log.markMissing(gap, now: 1000)
+        }
+        #expect(history.log.health.unconfirmedGaps.isEmpty)
+    }
+
+    @Test(arguments: [Damage.flippedBaseOffset, .flippedLeaderEpoch], 0..<20)
+    func
+        `the check of an upload accepts intact segments and rejects a wrong base offset or leader epoch`(
+            damage: Damage, seed: Int
+        ) throws
+    {
+        var history = try syncedHistory(seed: seed)
+        let segments = history.log.segments.filter { $0.size > 0 }
+        func areAccepted() throws -> Bool {
+            try segments.allSatisfy { segment in
+                var verifier = SpanVerifier(segment.spans)
+                var batches = RecordBatchSequence(
+                    SharedBytes(history.system.contents(segment.path(.log)) ?? []))
+                while let batch = try batches.next() {
+                    guard verifier.accepts(batch.header) else { return false }
+                }
+                return true
+            }
+        }
+        #expect(try areAccepted())
+        try inflict(damage, on: &history, try history.test.readAll()) { _ in }
+        // A base offset that has become negative fails to decode.
+        #expect((try? areAccepted()) != true)
+    }
+
+    @Test func `a log is incomplete if the journal that it has used was not replayed`() throws {
+        let (own, other) = (DirectoryID(UUID(high: 1, low: 1)), DirectoryID(UUID(high: 1, low: 2)))
+        for (replayed, isIncomplete) in [([own, other], false), ([other], true)] {
+            var history = try syncedHistory(seed: 3)
+            try history.log.setJournalDirectory(own)
+            #expect(!history.log.isCommitted)
+            try history.log.complete(history.log.prepareFlush())
+            history.system.crash(keepEverything: false)
+            history.test.saved.replayedJournals = Set(replayed)
+            try history.open(history.test.saved)
+            #expect(history.log.health.isIncomplete == isIncomplete)
+        }
+    }
+
     @Test func `random histories reach every decision that the planner makes for an undamaged log`()
         throws
     {
@@ -225,7 +303,7 @@ struct RecoveryPropertyTests {
         }
         let forDamage: Set<RecoveryBranch> = [
             .corruptionCut, .corruptionKept, .sealedSegmentTrimmed, .missingRangeKept,
-            .missingRangeCut, .endLost,
+            .missingRangeCut, .endLost, .manifestLost, .journalNotReplayed,
         ]
         #expect(reached == Set(RecoveryBranch.allCases).subtracting(forDamage))
     }

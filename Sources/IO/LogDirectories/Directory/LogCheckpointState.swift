@@ -15,6 +15,10 @@ public struct LogCheckpointState: Hashable, Sendable {
     /// Not nil if the journal may have lost records of the log, or has records that do not fit the log. The value is
     /// the end offset of those records, or zero if that offset is unknown.
     public var lostEnd: Offset?
+    /// The log directories whose journals this startup has replayed, or nil if the log is not opened at startup.
+    public var replayedJournals: Set<DirectoryID>?
+    /// True if the previous process in the log directory wrote a manifest for each of its logs.
+    public var expectsManifest = false
     /// True if Apache Kafka may have changed the log since Martlet last opened it. The marker files of an earlier
     /// version are then not converted.
     public var wasUsedByKafka = false

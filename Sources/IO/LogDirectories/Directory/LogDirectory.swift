@@ -158,6 +158,9 @@ public final class LogDirectory: Sendable {
             // An empty file also lacks Martlet's checksum, but it is no evidence that Kafka has run.
             checkpointState.wasUsedByKafka =
                 wasWrittenByKafka || areHighWatermarksFromKafka && !highWatermarks.isEmpty
+            // Every version that keeps a journal also writes manifests.
+            checkpointState.expectsManifest =
+                !checkpointState.wasUsedByKafka && files.contains(JournalFile.name)
             return checkpointState
         }
     }

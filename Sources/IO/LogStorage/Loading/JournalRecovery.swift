@@ -121,7 +121,7 @@ extension ReplayTarget {
     fileprivate init(_ head: ManifestHead) {
         self.init(
             logID: head.logID.uuid, generation: head.generation,
-            syncedSegment: head.syncedPoint.segment,
-            syncedPosition: head.syncedPoint.position)
+            syncedSegment: head.replayStart.segment,
+            syncedPosition: head.replayStart.position)
     }
 }

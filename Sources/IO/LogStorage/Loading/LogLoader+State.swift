@@ -129,10 +129,11 @@ extension LogLoader {
         guard log.configuration.tracksProducers else { return }
         let findings = Dictionary(
             uniqueKeysWithValues: examined.map { ($0.segment.baseOffset, $0) })
-        // The replay must not cross missing records. A scan removes the index entries of the batches that it reads, and
-        // the replay restores only the entries from its start on.
+        // The replay must not cross records that are missing or may be missing. A scan removes the index entries of the
+        // batches that it reads, and the replay restores only the entries from its start on.
         let replayStart = max(
-            tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero)
+            tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero,
+            log.unconfirmedGaps.last?.upperBound ?? .zero)
         try log.rebuildTransactionIndexes(now: now) { segment in
             findings[segment.baseOffset]?.scannedFrom ?? replayStart < replayStart
 
@@ -173,7 +174,10 @@ extension LogLoader {
                 local.spansChanged()
             }
         }
-        try local.storeManifestIfPossible(by: .nextCheckpoint)
+        // The last synced segment may have had no file yet. A replay must not ignore the entries of the active segment.
+        let isAhead = local.manifest.head.lastSyncedSegment > log.active.baseOffset
+        if isAhead { local.manifest.edit { $0.lastSyncedSegment = log.active.baseOffset } }
+        try local.storeManifestIfPossible(by: isAhead ? .nextFlush : .nextCheckpoint)
         guard !local.legacyMarkers.isEmpty else { return }
         try log.complete(log.prepareFlush())
         guard try local.storeManifestIfPossible(by: .now) != nil,

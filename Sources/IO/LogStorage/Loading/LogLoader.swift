@@ -43,9 +43,16 @@ struct LogLoader {
             syncingBy: history.wasCleanShutdown ? .nextCheckpoint : .nextFlush)
         log.recoveryReport.manifestDamage = contents.damage ?? log.recoveryReport.manifestDamage
         if contents.manifest == nil { local.manifest.edit(legacy.convert) }
+        let isManifestLost = contents.manifest == nil && hadManifest(names)
+        if isManifestLost {
+            log.recoveryReport.manifestDamage = contents.damage ?? "the file is missing or empty"
+            // Other replicas may exist, so recovery must not correct batches itself.
+            local.manifest.edit { $0.hasOtherReplicas = true }
+        }
         let files = try removeLeftoverFiles(names)
         log.snapshots = files.filter { $0.kind == .producerSnapshot }.map(\.offset).sorted()
-        let evidence = try evidence(contents.manifest, files, legacy)
+        var evidence = try evidence(contents.manifest, files, legacy)
+        evidence.isManifestLost = isManifestLost
         let planner = RecoveryPlanner(evidence)
         var examined: [Examined] = []
         for task in planner.examinations {
@@ -61,6 +68,15 @@ struct LogLoader {
         try restoreState(examined, evidence, recoveryPoint: planner.recoveryPoint, legacy)
         if try skipCorruptBatches() { return firstScanned ?? .zero }
         return nil
+    }
+
+    /// Returns true if a log with the files `names` has had a durable manifest.
+    private func hadManifest(_ names: [String]) -> Bool {
+        guard history.expectsManifest, names.contains(where: { SegmentFileName($0)?.kind == .log })
+        else { return false }
+        // A power failure before the log's first flush can leave a manifest file without a valid head.
+        let wasFlushed = max(history.recoveryPoint, salvage?.highWatermark ?? .zero) > .zero
+        return wasFlushed || !names.contains(ManifestFile.name)
     }
 
     private func evidence(
@@ -88,6 +104,7 @@ struct LogLoader {
         evidence.recordedGaps = legacy.gaps
         evidence.durableEnd = max(history.durableEnd, legacy.syncedSegments?.upperBound ?? .zero)
         evidence.lostEnd = history.lostEnd
+        evidence.replayedJournals = history.replayedJournals
         return evidence
     }
 
@@ -106,6 +123,7 @@ struct LogLoader {
         let segment = Segment(
             at: task.baseOffset, in: log.directory, on: fileSystem, isOnDisk: task.fileSize != nil,
             hasTransactionIndex: hasTransactionIndex, now: now)
+        segment.inheritedSize = task.fileSize ?? 0
         defer { segment.release() }
         var result = Examined(segment: segment, task: task, scan: SegmentScan(end: segment.end))
         guard segment.isOnDisk else {
@@ -227,6 +245,9 @@ struct LogLoader {
     private func restoreClaims(_ evidence: RecoveryEvidence, _ plan: RecoveryPlan) {
         let (stored, end) = (evidence.manifest, log.active.spans.end)
         log.loss = plan.loss?.merged(with: local.manifest.head.loss) ?? local.manifest.head.loss
+        // Only a replica that a broker loads at startup has an owner that compares its gaps with other replicas.
+        let unconfirmed = salvage?.repairsSegments == true ? plan.unconfirmedOffsets : nil
+        local.unconfirmedOffsets = local.manifest.head.unconfirmedOffsets ?? unconfirmed
         local.manifest.edit { head in
             head.startOffset = evidence.startOffset
             if stored == nil { head.unlistedEnd = end.offset }

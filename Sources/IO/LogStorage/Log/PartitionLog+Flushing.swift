@@ -29,8 +29,11 @@ extension PartitionLog {
         }
         if let failure = flushState.manifestFailure { throw failure }
         local.manifest.checkPresence()
-        // The snapshots of the metadata log determine its start offset.
-        if partition != .metadata { local.manifest.edit { $0.startOffset = earliestOffset } }
+        // The snapshots of the metadata log determine its start offset. A log with unconfirmed gaps may have lost its
+        // first segment, so its manifest keeps the earlier start offset.
+        if partition != .metadata, !needsGapConfirmation {
+            local.manifest.edit { $0.startOffset = earliestOffset }
+        }
         try local.prepareManifest()
         guard hasUnsaved else {
             // The log has been idle since the last checkpoint, so it does not need its file descriptors.

@@ -30,7 +30,8 @@ extension PartitionLog {
         }
         return ReplicaHealth(
             loss: loss, damagedRanges: ranges.filter { $0.offsets.upperBound > logStartOffset },
-            corruptRanges: corruptRanges.filter { $0.to > logStartOffset })
+            corruptRanges: corruptRanges.filter { $0.to > logStartOffset },
+            unconfirmedGaps: unconfirmedGaps)
     }
 
     /// The source of `health.corruptRanges`, which the log's owner maintains. Reading it does not examine the segments.
@@ -82,6 +83,14 @@ extension PartitionLog {
         guard local.manifest.head.hasOtherReplicas != hasOtherReplicas else { return }
         local.manifest.edit { $0.hasOtherReplicas = hasOtherReplicas }
         if isOnDisk { try local.storeManifestIfPossible(by: .nextCheckpoint) }
+    }
+
+    /// Records the log directory whose journal this log uses. The next commit makes the change durable, so that a
+    /// startup can notice that the log was moved away from that journal.
+    public func setJournalDirectory(_ directory: DirectoryID) throws(LogError) {
+        guard local.manifest.head.journalDirectory != directory else { return }
+        local.manifest.edit { $0.journalDirectory = directory }
+        if isOnDisk { try local.storeManifestIfPossible(by: .nextFlush) }
     }
 
     // MARK: The start offset

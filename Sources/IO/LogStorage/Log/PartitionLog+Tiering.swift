@@ -51,6 +51,8 @@ public struct SegmentUploadSource: Sendable {
     public let producerSnapshot: SharedBytes
     /// The leader epochs up to the end of the segment, in the format of `leader-epoch-checkpoint`.
     public let leaderEpochs: SharedBytes
+    /// The check of the base offsets and the leader epochs, which the CRCs of the batches do not cover.
+    public let spanVerifier: SpanVerifier
 }
 
 /// The methods for logs whose oldest records are only in tiered storage (decision 0256).
@@ -101,7 +103,8 @@ extension PartitionLog {
         return SegmentUploadSource(
             path: segments[index].path(.log), newestTime: try segments[index].newestTime(),
             transactionIndex: aborted.finish(), producerSnapshot: state.snapshot(),
-            leaderEpochs: LeaderEpochFile.render(epochs.entries.filter { $0.startOffset < end }))
+            leaderEpochs: LeaderEpochFile.render(epochs.entries.filter { $0.startOffset < end }),
+            spanVerifier: SpanVerifier(segments[index].spans))
     }
 
     /// Deletes the oldest local segments that exceed a local retention limit and end at or below `uploadedEnd`.

@@ -18,6 +18,10 @@ final class LocalLog {
     var loss: ReplicaHealth.Loss? {
         didSet { manifest.edit { $0.loss = loss } }
     }
+    /// The offsets with unconfirmed gaps that the manifest stores.
+    var unconfirmedOffsets: Range<Offset>? {
+        didSet { manifest.edit { $0.unconfirmedOffsets = unconfirmedOffsets } }
+    }
     /// The ranges that the scrubber checks or repairs.
     var corruptRanges: [CorruptRange] = []
     /// The marker files of an earlier version, until a durable manifest has replaced them.
@@ -134,7 +138,7 @@ final class LocalLog {
     /// Replaces all segments with an empty segment at `offset`. The files of the old segments must have been removed.
     func restart(at offset: Offset, now: Timestamp) {
         segments = [Segment(at: offset, in: directory, on: fileSystem, isOnDisk: false, now: now)]
-        syncedSpan = LogSpan(emptyAt: offset)
+        (syncedSpan, unconfirmedOffsets) = (LogSpan(emptyAt: offset), nil)
         manifest.abandonBody()
         manifest.editSpans { manifest in
             manifest.head.generation += 1

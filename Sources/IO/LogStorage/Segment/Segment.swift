@@ -22,6 +22,9 @@ final class Segment {
 
     /// The size in bytes of the valid batches in the file.
     var size = 0
+    /// The number of bytes that the file had when this process loaded the log. Another program may have changed these
+    /// bytes in the page cache, or may have read them from a damaged disk.
+    var inheritedSize = 0
     /// The offset after the last batch. For a sealed segment, the base offset of the next segment.
     var nextOffset: Offset
     /// The offset after this segment's last batch. In a sealed segment, an offset gap can follow this offset.
@@ -97,6 +100,9 @@ final class Segment {
         let path = path(.log)
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .readWrite) }
         file.trackUnverifiedReads()
+        if inheritedSize > 0 {
+            (file as? any PageCachedFile)?.markCachedBytesUnverified(below: Int64(inheritedSize))
+        }
         openFile = file
         return file
     }
@@ -301,5 +307,6 @@ final class Segment {
         try onDisk { () throws(FileError) in try file.truncate(to: Int64(size)) }
         hasPartialWrite = false
         reserved = 0
+        inheritedSize = min(inheritedSize, size)
     }
 }

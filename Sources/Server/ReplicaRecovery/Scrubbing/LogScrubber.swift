@@ -48,6 +48,7 @@ final class LogScrubber {
     unowned let replicaManager: ReplicaManager
     var context: ShardContext { replicaManager.context }
     let metrics: ScrubMetrics
+    let gapChecker: GapChecker
     private var rounds: [DirectoryID: ScrubRound] = [:]
     private var runs: [DirectoryID: SegmentScrub] = [:]
     /// The connections used for segment comparisons, by directory. They stay open until the round ends.
@@ -70,6 +71,7 @@ final class LogScrubber {
 
     init(replicaManager: ReplicaManager) {
         self.replicaManager = replicaManager
+        gapChecker = GapChecker(replicaManager)
         metrics = ScrubMetrics(registry: replicaManager.context.node.metrics)
     }
 

@@ -27,6 +27,8 @@ final class LogDirectoryLoader: Sendable {
         var remaining: RemainingWork
         /// The replayed journals of all log directories.
         var journals: [JournalRecovery] = []
+        /// The log directories to which `journals` belong.
+        var replayedDirectories: Set<DirectoryID> = []
     }
 
     private let open: LockedLogDirectory
@@ -58,6 +60,7 @@ final class LogDirectoryLoader: Sendable {
     /// Calls `opened` for each log and then `finished`, on any of the loading threads.
     func run(
         _ contents: LogDirectory.Contents, after journals: [JournalRecovery],
+        of replayedDirectories: Set<DirectoryID>,
         opened: @escaping OpenHandler,
         finished: @escaping @Sendable (LogError?) -> Void
     ) {
@@ -70,6 +73,7 @@ final class LogDirectoryLoader: Sendable {
             state.remaining.logs = count
             state.running = threads.count
             state.journals = journals
+            state.replayedDirectories = replayedDirectories
         }
         let finish: @Sendable () -> Void = { [self] in
             let ended = state.withLock { state -> State? in
@@ -127,6 +131,7 @@ final class LogDirectoryLoader: Sendable {
         var configuration = LogConfiguration()
         configuration.adoptsRemoteSegments = node.configuration.settings.isTieredStorageEnabled
         var history = contents.checkpointState(of: name)
+        history.replayedJournals = state.withLock { $0.replayedDirectories }
         for journal in state.withLock({ $0.journals }) {
             journal.addEvidence(aboutLogAt: path, to: &history)
         }

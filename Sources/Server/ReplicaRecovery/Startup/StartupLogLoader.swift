@@ -325,7 +325,7 @@ package final class StartupLogLoader: Sendable {
                 directoryDone(open)
                 continue
             }
-            load.run(found, after: journals) { name, opened in
+            load.run(found, after: journals, of: Set(all.keys)) { name, opened in
                 if let opened {
                     self.passToShard(name, opened, found, open)
                 } else if let id = open.directory.topicID(ofLogAt: open.handle.path(of: name)) {
@@ -356,13 +356,7 @@ package final class StartupLogLoader: Sendable {
         }
         if let loss {
             state.withLock { $0.hasLostData = true }
-            log.error(
-                "logCorrupt",
-                [
-                    "partition": name, "logEnd": opened.logEndOffset.rawValue,
-                    "synced": loss.provenEnd.rawValue,
-                    "fault": report.firstCorruption ?? "none",
-                ])
+            log.incompleteLogFound(opened, loss)
         }
         guard let id = opened.topicID else {
             return handleMissingTopicID(name, opened, contents, open)

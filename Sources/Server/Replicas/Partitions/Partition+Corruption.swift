@@ -69,19 +69,29 @@ extension Partition {
 
     /// Returns the first corrupt range that a read from `offset` would hit. The read fails with a retriable error
     /// during a repair, and with CORRUPT_MESSAGE if the range cannot be repaired.
-    package func firstCorruptRange(from offset: Offset, isReadCommitted: Bool = false)
-        -> CorruptRange?
-    {
-        guard !corruptRanges.isEmpty, offset >= log.logStartOffset else { return nil }
-        return log.health.firstUnreadableRange(from: offset, isReadCommitted: isReadCommitted)
+    package func firstCorruptRange(from offset: Offset) -> CorruptRange? {
+        firstCorruptRange(from: offset, isConsumer: true, isReadCommitted: false)
     }
 
     /// Returns the first corrupt range that a fetch by `reader` from `offset` would hit.
     func firstCorruptRange(from offset: Offset, for reader: FetchClient) -> CorruptRange? {
         guard case .consumer(let isReadCommitted, _) = reader else {
-            return firstCorruptRange(from: offset)
+            return firstCorruptRange(from: offset, isConsumer: false, isReadCommitted: false)
         }
-        return firstCorruptRange(from: offset, isReadCommitted: isReadCommitted)
+        return firstCorruptRange(from: offset, isConsumer: true, isReadCommitted: isReadCommitted)
+    }
+
+    private func firstCorruptRange(from offset: Offset, isConsumer: Bool, isReadCommitted: Bool)
+        -> CorruptRange?
+    {
+        guard !corruptRanges.isEmpty || log.needsGapConfirmation, offset >= log.logStartOffset
+        else {
+            return nil
+        }
+        // Gaps are normal in a compacted topic, which must stay readable while another replica is down.
+        return log.health.firstUnreadableRange(
+            from: offset, isReadCommitted: isReadCommitted,
+            stopsAtGaps: isConsumer && settings.cleaning == nil)
     }
 
     /// Removes the files that a compaction or a repair has replaced, and requests the flush that adds the new segment

@@ -264,6 +264,7 @@ extension Partition {
         do throws(LogError) {
             if let leader { try log.beginEpoch(leader.leaderEpoch) }
             try log.setHasOtherReplicas(assigned.replicas != [context.nodeID])
+            if new.journal != nil { try log.setJournalDirectory(new.id) }
             // The checkpoint files of the new directory do not have the log start offset yet.
             try log.persistLogStart(after: log.earliestOffset)
             if log.logStartOffset > .zero { replicaManager.groupCommit.add(self) }

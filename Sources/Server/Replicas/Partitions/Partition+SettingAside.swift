@@ -181,6 +181,7 @@ extension Partition {
         do throws(LogError) {
             let isOnlyReplica = state.replicas == [context.nodeID]
             try log.setHasOtherReplicas(!isOnlyReplica)
+            if directory.journal != nil { try log.setJournalDirectory(directory.id) }
             if isOnlyReplica, try log.repairLeaderEpochs(above: state.leaderEpoch) {
                 context.node.log.warn(
                     "batchHeaderRepaired", ["partition": name, "field": "leaderEpoch"])

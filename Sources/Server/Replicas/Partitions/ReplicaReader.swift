@@ -33,6 +33,13 @@ package final class ReplicaReader {
         }
     }
 
+    /// The records that a replica has returned, and the offsets of its log.
+    package struct Response {
+        package let records: SharedBytes
+        package let logStartOffset: Offset
+        package let highWatermark: Offset
+    }
+
     /// The maximum number of bytes per fetch.
     private static let fetchSize: Int32 = 1 << 20
     private static let timeout = Duration.seconds(10)
@@ -57,6 +64,22 @@ package final class ReplicaReader {
         from offset: Offset, at replica: BrokerID,
         completion: @escaping (Result<SharedBytes, FetchFailure>) -> Void
     ) {
+        fetch(from: offset, at: replica) { result in
+            completion(
+                result.flatMap { response in
+                    response.records.isEmpty
+                        ? .failure(FetchFailure("the replica returned no records"))
+                        : .success(response.records)
+                })
+        }
+    }
+
+    /// Like `read`, but also returns the offsets of the replica's log, and succeeds if the replica has no records at
+    /// `offset`.
+    package func fetch(
+        from offset: Offset, at replica: BrokerID,
+        completion: @escaping (Result<Response, FetchFailure>) -> Void
+    ) {
         guard let peer = connections.peer(of: replica) else {
             return completion(
                 .failure(FetchFailure("the replica's address is unknown", isRetriable: true)))
@@ -66,7 +89,7 @@ package final class ReplicaReader {
         ) {
             [weak self] result in
             guard let self, !self.context.isClosed else { return }
-            completion(Self.records(in: result))
+            completion(Self.response(in: result))
         }
     }
 
@@ -96,19 +119,23 @@ package final class ReplicaReader {
         return request
     }
 
-    private static func records(
+    private static func response(
         in result: Result<FetchResponse, PeerError>
-    ) -> Result<SharedBytes, FetchFailure> {
+    ) -> Result<Response, FetchFailure> {
         switch result {
         case .failure(let error): return .failure(FetchFailure("\(error)", isRetriable: true))
         case .success(let response):
             let partitionData = response.responses.first?.partitions.first
             let error = partitionData?.errorCode ?? response.errorCode
             guard error == .none else { return .failure(FetchFailure(error)) }
-            guard let bytes = partitionData?.records, !bytes.isEmpty else {
-                return .failure(FetchFailure("the replica returned no records"))
+            guard let partitionData else {
+                return .failure(FetchFailure("the response omits the partition"))
             }
-            return .success(bytes)
+            return .success(
+                Response(
+                    records: partitionData.records ?? .empty,
+                    logStartOffset: Offset(partitionData.logStartOffset),
+                    highWatermark: Offset(partitionData.highWatermark)))
         }
     }
 }

@@ -1,11 +1,11 @@
 internal import Bytes
 internal import Configuration
 internal import LogManager
-internal import LogStorage
+public import LogStorage
 internal import Model
 internal import Ports
 internal import RemoteLogMetadata
-internal import RemoteStorage
+public import RemoteStorage
 internal import Replicas
 internal import ServerCore
 internal import Telemetry
@@ -102,6 +102,7 @@ final class SegmentCopy {
             name: name.name(of: metadata), summary: summary,
             log: .file(file, size: Int(metadata.size)), indexes: indexes)
         upload.indexInterval = partition.log.configuration.indexIntervalBytes
+        upload.headerCheck = source.spanVerifier
         // The segment is uploaded after the log scrubber has repaired it.
         upload.onCorruption = context.callback { [self] (offset: Offset) in
             guard isWanted() else { return }
@@ -157,3 +158,5 @@ final class SegmentCopy {
         service.storage.delete(name.objects(of: metadata), completion: resume)
     }
 }
+
+extension SpanVerifier: BatchHeaderCheck {}

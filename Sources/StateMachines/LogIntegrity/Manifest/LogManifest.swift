@@ -40,6 +40,7 @@ public struct LogManifest: Hashable, Sendable {
     /// - Parameter earlier: Returns the log's spans that end after a point and before the end of `last`.
     public mutating func claim(upTo last: LogSpan, earlier: (_ after: LogPoint?) -> [LogSpan]) {
         removeBodySpans { !$0.end.precedes(last.end) }
+        head.lastSyncedSegment = max(head.lastSyncedSegment, last.end.segment)
         head.recentSpans = earlier(bodyEnd) + [last]
         guard head.recentSpans.count > ManifestHead.spansMax else { return }
         head.recentSpans.removeSubrange(ManifestHead.spansMax...)

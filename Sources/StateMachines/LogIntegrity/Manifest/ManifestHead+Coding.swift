@@ -28,6 +28,12 @@ extension ManifestHead {
         }
         writer.int8(Int8(recentSpans.count))
         for span in recentSpans { span.encode(to: &writer) }
+        // These fields were added later. The zeros that pad an older head decode as their default values.
+        writer.int64(unconfirmedOffsets?.lowerBound.rawValue ?? 0)
+        writer.int64(unconfirmedOffsets?.upperBound.rawValue ?? 0)
+        writer.uint64(journalDirectory.uuid.high)
+        writer.uint64(journalDirectory.uuid.low)
+        writer.int64(lastSyncedSegment.rawValue)
         return writer.finish()
     }
 
@@ -62,6 +68,10 @@ extension ManifestHead {
         guard (1...Self.spansMax).contains(count) else { throw .invalidValue("SpanCount") }
         recentSpans = try LogSpan.decode(count, from: &reader)
         guard LogManifest.areOrdered(recentSpans) else { throw .invalidValue("Spans") }
+        let (start, end) = (Offset(try reader.int64()), Offset(try reader.int64()))
+        unconfirmedOffsets = start >= .zero && start < end ? start..<end : nil
+        journalDirectory = DirectoryID(UUID(high: try reader.uint64(), low: try reader.uint64()))
+        lastSyncedSegment = Offset(try reader.int64())
     }
 }
 

@@ -22,7 +22,12 @@ public struct ManifestHead: Hashable, Sendable {
 
     public var logID: LogIdentity
     /// The number of times that the log was truncated or restarted. Within one generation, a log only grows.
-    public var generation: Int64 = 0
+    public var generation: Int64 = 0 {
+        didSet { lastSyncedSegment = .zero }
+    }
+    /// The base offset of the last segment that the synced point has reached in this generation. `syncedPoint` can fall
+    /// behind this segment while the head has no space for all spans.
+    public var lastSyncedSegment = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
     /// True if the records before the first segment may be in tiered storage.
@@ -38,6 +43,11 @@ public struct ManifestHead: Hashable, Sendable {
     public var unlistedEnd = Offset.zero
     /// The offsets whose segments a compaction or a repair may have replaced. Their spans are ignored.
     public var swapRange: Range<Offset>?
+    /// The offsets in which recovery has accepted gaps between segments without a manifest. The value is nil once
+    /// another replica has confirmed these gaps.
+    public var unconfirmedOffsets: Range<Offset>?
+    /// The log directory whose journal may have the only durable copy of the log's newest batches, or zero.
+    public var journalDirectory = DirectoryID.zero
     public var loss: ReplicaHealth.Loss?
     /// The state of a log that is retained for an undeletion.
     public var retained: DeletedLogState?
@@ -53,6 +63,12 @@ public struct ManifestHead: Hashable, Sendable {
 
     /// The point up to which the segment files are known to have been synced.
     public var syncedPoint: LogPoint { recentSpans[recentSpans.count - 1].end }
+
+    /// The point up to which a replay must ignore the journal's entries. A compaction or a repair may have replaced the
+    /// earlier segments, so the byte positions of these entries are no longer valid.
+    public var replayStart: LogPoint {
+        syncedPoint.segment < lastSyncedSegment ? LogPoint(startOf: lastSyncedSegment) : syncedPoint
+    }
 }
 
 /// The offsets that a log had when its topic was deleted. The checkpoint files forget a deleted log, so its manifest

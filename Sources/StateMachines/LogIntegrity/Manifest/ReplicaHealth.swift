@@ -32,16 +32,21 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// The ranges that the scrubber checks or repairs. They include the corruption that reads and scrub rounds have
     /// found, and the `damagedRanges` once their repair has begun. Ranges below the log start offset are omitted.
     public var corruptRanges: [CorruptRange]
+    /// The offset gaps that recovery has accepted without a manifest, in ascending order. Each gap may be a lost
+    /// segment until another replica has confirmed the gap.
+    public var unconfirmedGaps: [Range<Offset>]
 
     public init(
-        loss: Loss? = nil, damagedRanges: [DamagedRange] = [], corruptRanges: [CorruptRange] = []
+        loss: Loss? = nil, damagedRanges: [DamagedRange] = [], corruptRanges: [CorruptRange] = [],
+        unconfirmedGaps: [Range<Offset>] = []
     ) {
         self.loss = loss
         self.damagedRanges = damagedRanges
         self.corruptRanges = corruptRanges
+        self.unconfirmedGaps = unconfirmedGaps
     }
 
-    /// True if no loss and no damage is known.
+    /// True if no loss and no damage is known or suspected.
     public var isWhole: Bool { loss == nil && intactEnd == nil }
 
     /// True if the log may lack acknowledged records at its end. The broker must then not claim that it still has the
@@ -52,9 +57,10 @@ public struct ReplicaHealth: Hashable, Sendable {
     public var missingRanges: [DamagedRange] { damagedRanges.filter { $0.cause == .missing } }
 
     /// The offset below which the records and the outcomes of their transactions are intact, or nil if no damage is
-    /// known. Compaction and uploads to tiered storage must not pass this offset.
+    /// known or suspected. Compaction and uploads to tiered storage must not pass this offset.
     public var intactEnd: Offset? {
-        (damagedRanges.map(\.firstUndecidedOffset) + corruptRanges.map(\.from)).min()
+        let known = damagedRanges.map(\.firstUndecidedOffset) + corruptRanges.map(\.from)
+        return (known + unconfirmedGaps.map(\.lowerBound)).min()
     }
 
     /// True while the scrubber repairs a range, or still has to try the repair of a corrupt batch that recovery has
@@ -70,16 +76,25 @@ public struct ReplicaHealth: Hashable, Sendable {
 
     /// Returns the first range that a read from `offset` must not enter.
     ///
-    /// - Parameter isReadCommitted: True for a `read_committed` consumer. A damaged range then also hides the earlier
-    ///   records of the transactions whose markers may be in that range.
-    public func firstUnreadableRange(from offset: Offset, isReadCommitted: Bool) -> CorruptRange? {
-        guard let first = corruptRanges.filter({ $0.to > offset }).min(by: { $0.from < $1.from })
-        else { return nil }
-        guard isReadCommitted,
-            let damaged = damagedRanges.first(where: { $0.offsets.contains(first.from) })
-        else { return first }
-        return CorruptRange(
-            from: damaged.firstUndecidedOffset, to: first.to, isUnrepaired: first.isUnrepaired)
+    /// - Parameters:
+    ///   - isReadCommitted: True for a `read_committed` consumer. A damaged range then also hides the earlier records
+    ///     of the transactions whose markers may be in that range, and an unconfirmed gap hides all earlier records.
+    ///   - stopsAtGaps: True if the read must not pass an unconfirmed gap.
+    public func firstUnreadableRange(from offset: Offset, isReadCommitted: Bool, stopsAtGaps: Bool)
+        -> CorruptRange?
+    {
+        var ranges = corruptRanges.map { range -> CorruptRange in
+            guard isReadCommitted,
+                let damaged = damagedRanges.first(where: { $0.offsets.contains(range.from) })
+            else { return range }
+            return CorruptRange(
+                from: damaged.firstUndecidedOffset, to: range.to, isUnrepaired: range.isUnrepaired)
+        }
+        for gap in unconfirmedGaps where stopsAtGaps {
+            let start = isReadCommitted ? Offset.zero : gap.lowerBound
+            ranges.append(CorruptRange(from: start, to: gap.upperBound, isSuspected: true))
+        }
+        return ranges.filter { $0.to > offset }.min { $0.from < $1.from }
     }
 }
 

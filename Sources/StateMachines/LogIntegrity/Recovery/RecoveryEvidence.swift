@@ -42,6 +42,11 @@ public struct RecoveryEvidence: Sendable {
     /// Not nil if the journal shows that the log may lack acknowledged records. The value is their end offset, or zero
     /// if that offset is unknown.
     public var lostEnd: Offset?
+    /// The log directories whose journals this startup has replayed, or nil if the log is not opened at startup.
+    public var replayedJournals: Set<DirectoryID>?
+    /// True if the log has no valid manifest although this broker has written one. The value is false after Apache
+    /// Kafka has used the log.
+    public var isManifestLost = false
     /// The offsets in which the marker files of an earlier version allow only the gaps in `recordedGaps`.
     public var markedSegments: Range<Offset>?
     public var recordedGaps: [Range<Offset>] = []

@@ -10,6 +10,9 @@ public struct RecoveryPlan: Hashable, Sendable {
     public var missing: [Range<Offset>] = []
     /// The corrupt ranges that stay in the log until they are repaired, in ascending order.
     public var damage: [SegmentDamage] = []
+    /// The offsets that contain the gaps which no manifest describes. Only another replica can show whether compaction
+    /// has left these gaps, or whether segments were lost.
+    public var unconfirmedOffsets: Range<Offset>?
     /// The loss at the end of the log, or nil if the log has every record that it may have acknowledged.
     public var loss: ReplicaHealth.Loss?
     /// The decisions that led to this plan.
@@ -19,6 +22,12 @@ public struct RecoveryPlan: Hashable, Sendable {
 
     /// True if the plan has found neither a loss nor damage.
     public var isWhole: Bool { loss == nil && missing.isEmpty && damage.isEmpty }
+
+    /// Extends `unconfirmedOffsets` to the end of `gap`. The gaps must be added in ascending order.
+    mutating func addUnconfirmed(_ gap: Range<Offset>) {
+        unconfirmedOffsets = (unconfirmedOffsets ?? gap).lowerBound..<gap.upperBound
+        branches.insert(.gapUnconfirmed)
+    }
 }
 
 /// One decision of the `RecoveryPlanner`. Tests count these values to find the decisions that they never reach.
@@ -47,4 +56,10 @@ public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     case endLost
     /// All remaining records lie below the log start offset.
     case endsBelowStart
+    /// No manifest describes a gap between two segments, or before the first segment.
+    case gapUnconfirmed
+    /// The log has lost its manifest, and may therefore lack segments or have an outdated log start offset.
+    case manifestLost
+    /// The log was moved away from a journal that may have its newest batches.
+    case journalNotReplayed
 }

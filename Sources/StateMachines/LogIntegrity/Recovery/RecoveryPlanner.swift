@@ -109,10 +109,25 @@ public struct RecoveryPlanner: Sendable {
         if end.offset < evidence.startOffset { plan.branches.insert(.endsBelowStart) }
         let isShort = max(end.offset, evidence.startOffset) < provenEnd
         if isShort { plan.branches.insert(.endLost) }
-        if isShort || isCorrupt || evidence.lostEnd != nil {
+        let doubts = doubts(about: plan)
+        plan.branches.formUnion(doubts)
+        if isShort || isCorrupt || evidence.lostEnd != nil || !doubts.isEmpty {
             plan.loss = ReplicaHealth.Loss(provenEnd: max(provenEnd, evidence.lostEnd ?? .zero))
         }
         return plan
+    }
+
+    /// Returns the reasons why a log without visible damage must not be preferred to the other replicas.
+    private func doubts(about plan: RecoveryPlan) -> [RecoveryBranch] {
+        guard let head else {
+            // Only a clean shutdown writes the current log start offset to the checkpoint file.
+            let isSuspect = !evidence.wasCleanShutdown || plan.unconfirmedOffsets != nil
+            return evidence.isManifestLost && isSuspect ? [.manifestLost] : []
+        }
+        let isReplayed =
+            head.journalDirectory == .zero
+            || evidence.replayedJournals?.contains(head.journalDirectory) != false
+        return isReplayed ? [] : [.journalNotReplayed]
     }
 
     private var branchesOfEvidence: Set<RecoveryBranch> {
@@ -130,7 +145,13 @@ public struct RecoveryPlanner: Sendable {
     private func planStart(before first: SegmentExamination, _ plan: inout RecoveryPlan) {
         let marked = evidence.markedSegments?.lowerBound ?? first.baseOffset
         let start = min(claimedRanges.first?.lowerBound ?? marked, first.baseOffset)
-        guard let lost = firstLostOffset(in: start..<first.baseOffset) else { return }
+        guard let lost = firstLostOffset(in: start..<first.baseOffset) else {
+            // Apache Kafka does not checkpoint a log start offset that equals the base offset of the first segment.
+            if evidence.isManifestLost, evidence.startOffset < first.baseOffset {
+                plan.addUnconfirmed(evidence.startOffset..<first.baseOffset)
+            }
+            return
+        }
         if first.fileSize == nil || evidence.policy == .endAtAnyDamage {
             // Without any file the log ends here. Raft itself detects a log that starts after its snapshot.
             if first.fileSize == nil { cut(at: LogPoint(startOf: lost), .missingRangeCut, &plan) }
@@ -174,6 +195,9 @@ public struct RecoveryPlanner: Sendable {
             plan.branches.insert(.missingRangeKept)
         } else if !gap.isEmpty {
             plan.branches.insert(.segmentGapAccepted)
+            // A damaged body leaves the older segments without claims.
+            let isListed = head != nil && gap.lowerBound >= firstClaimedSegment
+            if !isListed, next > evidence.startOffset { plan.addUnconfirmed(gap) }
         }
         if scan.remainder != nil {
             plan.trims.append(scan.end)

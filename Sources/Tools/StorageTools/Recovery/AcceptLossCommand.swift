@@ -90,6 +90,7 @@ struct AcceptLossCommand {
             history: history, salvage: salvage, on: host.fileSystem, now: now)
         let lost = log.recoveryReport.skippedOffsets + log.health.missingRanges.map(\.offsets)
         try log.acceptMissingRecords(now: now)
+        try log.confirmGaps()
         try log.close()
         if let left = log.health.damagedRanges.first { throw .missingRecords(left.offsets) }
         return lost.sorted { $0.lowerBound < $1.lowerBound }

@@ -1,0 +1,53 @@
+public import Model
+
+/// The offset gaps of a log that recovery has adopted without a manifest (decision 0390). The log's owner compares these
+/// gaps with another replica, and then confirms them or marks them as missing records.
+extension PartitionLog {
+    /// True until `confirmGaps` is called. Reading this value does not examine the segments.
+    public var needsGapConfirmation: Bool { local.unconfirmedOffsets != nil }
+
+    /// The value of `health.unconfirmedGaps`.
+    var unconfirmedGaps: [Range<Offset>] {
+        guard let offsets = local.unconfirmedOffsets else { return [] }
+        var gaps: [Range<Offset>] = []
+        // Retention and DeleteRecords end the doubt about the start by raising the log start offset above the gap.
+        let first = segments[0].baseOffset
+        if remoteStartOffset == nil, logStartOffset == first, offsets.lowerBound < first,
+            first <= offsets.upperBound, local.manifest.head.startOffset < first
+        {
+            gaps.append(max(offsets.lowerBound, local.manifest.head.startOffset)..<first)
+        }
+        for segment in segments.dropLast() where !segment.isMissing {
+            let start = max(segment.recordsEnd, logStartOffset)
+            guard start < segment.nextOffset, segment.nextOffset <= offsets.upperBound else {
+                continue
+            }
+            gaps.append(start..<segment.nextOffset)
+        }
+        return gaps
+    }
+
+    /// Records that the log has lost no records in its remaining gaps.
+    public func confirmGaps() throws(LogError) {
+        guard needsGapConfirmation else { return }
+        local.unconfirmedOffsets = nil
+        if isOnDisk { try local.storeManifestIfPossible(by: .nextCheckpoint) }
+    }
+
+    /// Marks the unconfirmed gap that ends with `offsets` as missing records, because another replica has records
+    /// there. Does nothing if the log no longer has that gap. Blocks on disk I/O.
+    public func markMissing(_ offsets: Range<Offset>, now: Timestamp) throws(LogError) {
+        try checkOpen()
+        guard let gap = unconfirmedGaps.first(where: { $0.upperBound == offsets.upperBound }) else {
+            return
+        }
+        var start = segments[segmentIndex(for: gap.lowerBound)].recordsEnd
+        if gap.upperBound == segments[0].baseOffset {
+            start = max(gap.lowerBound, offsets.lowerBound)
+            logStartOffset = start
+            local.manifest.edit { $0.startOffset = start }
+        }
+        try insertPlaceholder(for: start..<gap.upperBound, now: now)
+        local.spansChanged(in: start..<gap.upperBound)
+    }
+}

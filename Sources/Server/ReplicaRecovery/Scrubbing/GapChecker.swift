@@ -1,0 +1,212 @@
+internal import Bytes
+internal import LogManager
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Replicas
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+/// The component that compares the unconfirmed gaps of an adopted log with other replicas, to find lost segments
+/// (decision 0390). It checks one partition of its shard at a time. Confined to the shard's event loop.
+///
+/// A follower fetches from its leader. A leader fetches from all other replicas, and confirms the gaps only if none of
+/// these replicas has the records. A lost gap becomes a missing range, which the scrubber then repairs.
+final class GapChecker {
+    private enum Outcome {
+        /// The other replica has no record that the local log must have too.
+        case confirmed
+        case lost(Range<Offset>)
+        /// The other replica did not return the records that the comparison needs.
+        case unknown
+    }
+
+    /// The check of one log in one leader epoch.
+    private struct Check {
+        let partition: Partition
+        let log: PartitionLog
+        let epoch: LeaderEpoch
+        let reader: ReplicaReader
+
+        var isCurrent: Bool {
+            !partition.isOffline && partition.log === log && partition.assigned.leaderEpoch == epoch
+        }
+    }
+
+    private static let retryBackoff = Duration.milliseconds(100)
+    private static let retryBackoffMax = Duration.seconds(5)
+
+    private unowned let replicaManager: ReplicaManager
+    private var context: ShardContext { replicaManager.context }
+    private let connections: ReplicaConnectionPool
+    /// The number of finished checks of each partition that is queued, is being checked or waits for a retry.
+    private var attemptCounts: [PartitionKey: Int] = [:]
+    private var queue: [PartitionKey] = []
+    private var isRunning = false
+
+    init(_ replicaManager: ReplicaManager) {
+        self.replicaManager = replicaManager
+        connections = ReplicaConnectionPool(replicaManager.context)
+    }
+
+    /// Starts to check the partition's gaps. Does nothing if the log needs no check, or if a check has started already.
+    func watch(_ key: PartitionKey) {
+        guard let partition = replicaManager.partitions[key], partition.log.needsGapConfirmation
+        else {
+            return
+        }
+        guard partition.assigned.replicas != [context.nodeID] else { return confirm(partition) }
+        guard attemptCounts[key] == nil else { return }
+        attemptCounts[key] = 0
+        enqueue(key)
+    }
+
+    private func enqueue(_ key: PartitionKey) {
+        // Consumers wait only for the topics that are not compacted.
+        let isUrgent = replicaManager.partitions[key]?.settings.cleaning == nil
+        queue.insert(key, at: isUrgent ? 0 : queue.count)
+        guard !isRunning else { return }
+        isRunning = true
+        schedule(after: .zero) { $0.checkNext() }
+    }
+
+    private func schedule(after delay: Duration, _ body: @escaping (GapChecker) -> Void) {
+        context.loop.scheduleTimer(at: context.loop.now + delay) { [weak self] in
+            if let self, !self.context.isClosed { body(self) }
+        }
+    }
+
+    private func checkNext() {
+        guard !queue.isEmpty else {
+            isRunning = false
+            return connections.close()
+        }
+        let key = queue.removeFirst()
+        guard let partition = replicaManager.partitions[key], !partition.isOffline,
+            partition.log.needsGapConfirmation
+        else {
+            attemptCounts[key] = nil
+            return schedule(after: .zero) { $0.checkNext() }
+        }
+        let check = Check(
+            partition: partition, log: partition.log, epoch: partition.assigned.leaderEpoch,
+            reader: ReplicaReader(partition, replicaManager: replicaManager, over: connections))
+        guard !partition.log.health.unconfirmedGaps.isEmpty else {
+            return finish(check, .confirmed)
+        }
+        switch partition.role {
+        case .leader:
+            compare(
+                withEach: partition.assigned.replicas.filter { $0 != context.nodeID }[...], check)
+        case .follower(let leader): compare(withEach: [leader], check)
+        case .idle: finish(check, .unknown)
+        }
+    }
+
+    /// Compares the gaps with each of `replicas`, until a replica shows a loss.
+    ///
+    /// - Parameter outcome: The combined outcome of the replicas that were compared before.
+    private func compare(
+        withEach replicas: ArraySlice<BrokerID>, _ check: Check, outcome: Outcome = .confirmed
+    ) {
+        guard let replica = replicas.first else { return finish(check, outcome) }
+        compare(with: replica, check) { [weak self] result in
+            switch result {
+            case .lost: self?.finish(check, result)
+            case .confirmed: self?.compare(withEach: replicas.dropFirst(), check, outcome: outcome)
+            case .unknown: self?.compare(withEach: replicas.dropFirst(), check, outcome: .unknown)
+            }
+        }
+    }
+
+    /// Fetches the offsets of the replica's log, and then compares the gaps that this log covers.
+    private func compare(
+        with replica: BrokerID, _ check: Check, _ completion: @escaping (Outcome) -> Void
+    ) {
+        let (partition, log) = (check.partition, check.log)
+        check.reader.fetch(from: partition.highWatermark, at: replica) { [weak self] result in
+            guard case .success(let other) = result, check.isCurrent else {
+                return completion(.unknown)
+            }
+            let gaps = log.health.unconfirmedGaps.filter { $0.upperBound > other.logStartOffset }
+                .map { max($0.lowerBound, other.logStartOffset)..<$0.upperBound }
+            // A replica outside the ISR may start earlier only because it has missed a deletion.
+            if let first = gaps.first, first.upperBound <= log.logStartOffset,
+                partition.assigned.inSyncReplicas.contains(replica)
+            {
+                return completion(.lost(first))
+            }
+            let comparison = GapComparison(
+                gaps: gaps.filter { $0.upperBound > log.logStartOffset },
+                isCompacted: partition.settings.cleaning != nil
+                    || log.isCompacted(from: log.logStartOffset),
+                committedEnd: partition.leader != nil
+                    ? log.logEndOffset : max(partition.highWatermark, other.highWatermark))
+            self?.advance(comparison, with: replica, check, completion)
+        }
+    }
+
+    /// Fetches the next batches that `comparison` needs, and processes them on the directory's background thread.
+    private func advance(
+        _ comparison: GapComparison, with replica: BrokerID, _ check: Check,
+        _ completion: @escaping (Outcome) -> Void
+    ) {
+        guard let offset = comparison.nextOffset else {
+            return completion(comparison.lostGap.map { .lost($0) } ?? .confirmed)
+        }
+        let resume = { [weak self] (next: GapComparison?) in
+            guard let self, !self.context.isClosed else { return }
+            guard let next, check.isCurrent else { return completion(.unknown) }
+            self.advance(next, with: replica, check, completion)
+        }
+        let bound = LoopBound(resume, on: context.loop)
+        check.reader.read(from: offset, at: replica) { result in
+            guard case .success(let records) = result else { return completion(.unknown) }
+            check.partition.directory.background.perform {
+                var next = comparison
+                let processed = next.process(records) ? next : nil
+                bound.post { $0(processed) }
+            }
+        }
+    }
+
+    private func finish(_ check: Check, _ outcome: Outcome) {
+        let (partition, key) = (check.partition, check.partition.key)
+        switch check.isCurrent ? outcome : .unknown {
+        case .confirmed: confirm(partition)
+        case .lost(let offsets): markMissing(offsets, in: partition)
+        case .unknown: break
+        }
+        // The next attempt ends the watch if the log needs no further check.
+        let count = attemptCounts[key] ?? 0
+        attemptCounts[key] = count + 1
+        schedule(after: Self.retryBackoff.doubled(count, upTo: Self.retryBackoffMax)) {
+            $0.enqueue(key)
+        }
+        schedule(after: .zero) { $0.checkNext() }
+    }
+
+    private func confirm(_ partition: Partition) {
+        // The manifest may not list a missing range yet, and a restart must find that range again.
+        guard partition.log.health.missingRanges.isEmpty || partition.assigned.replicas.count == 1
+        else {
+            return
+        }
+        do throws(LogError) {
+            try partition.log.confirmGaps()
+            context.node.log.debug("offsetGapsConfirmed", ["partition": partition.name])
+        } catch {
+            partition.storageFailed(error)
+        }
+    }
+
+    private func markMissing(_ offsets: Range<Offset>, in partition: Partition) {
+        do throws(LogError) {
+            try partition.log.markMissing(offsets, now: context.loop.wallTime)
+        } catch {
+            partition.storageFailed(error)
+        }
+        replicaManager.corruptionListener?.watchDamagedRanges(of: partition.key)
+    }
+}

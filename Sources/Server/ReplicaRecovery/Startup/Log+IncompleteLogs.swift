@@ -1,0 +1,21 @@
+internal import LogStorage
+internal import Model
+internal import Telemetry
+
+extension Log {
+    /// Logs that recovery has found a log incomplete. A log that may well have all records causes no error.
+    func incompleteLogFound(_ opened: PartitionLog, _ loss: ReplicaHealth.Loss) {
+        let report = opened.recoveryReport
+        let doubt = [RecoveryBranch.manifestLost, .journalNotReplayed].first(
+            where: report.branches.contains)
+        if let doubt, loss.provenEnd <= opened.logEndOffset, report.firstCorruption == nil {
+            return info("logUnconfirmed", ["partition": opened.partition, "cause": doubt.rawValue])
+        }
+        error(
+            "logCorrupt",
+            [
+                "partition": opened.partition, "logEnd": opened.logEndOffset.rawValue,
+                "synced": loss.provenEnd.rawValue, "fault": report.firstCorruption ?? "none",
+            ])
+    }
+}
