@@ -254,6 +254,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("GroupsTests"),
         tests("HealthTests"),
         tests("JournalingTests"),
+        tests("LogIntegrityTests", uses: "TestSupport"),
         tests("MetadataTests"),
         tests("ProducerStateTests", uses: "TestSupport"),
         tests("RaftTests", uses: "TestSupport", resources: [.embedInCode("Scenarios")]),

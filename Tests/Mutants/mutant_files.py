@@ -10,7 +10,7 @@ from typing import NamedTuple
 import swift_tokens
 
 REQUIRED_HEADERS = ("Breaks", "Rule", "Caught by")
-HEADER = re.compile(r"(Breaks|Rule|Caught by|Seeds): (.+)")
+HEADER = re.compile(r"(Breaks|Rule|Caught by|Seeds|Tests): (.+)")
 SCOPE = re.compile(r"In (\w+):")
 SPACE_AND_COMMENTS = r"(?:\s|//.*\n|/\*(?s:.*?)\*/)*"
 # The number of files that are searched for similar code, and the number of ambiguous matches that an error lists.

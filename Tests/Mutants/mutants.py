@@ -470,6 +470,8 @@ def catalog(mutants):
     for mutant in mutants:
         link = f"[{mutant.name.split('-')[0]}]({mutant.file.name})"
         seeds = f"`{' '.join(mutant.kind)}`" if mutant.kind else "default"
+        if "Tests" in mutant.headers:
+            seeds = f"none; `{mutant.headers['Tests']}` detects the bug"
         cells = [link, mutant.headers["Breaks"], seeds, mutant.headers["Caught by"]]
         lines.append("| " + " | ".join(cell.replace("|", "\\|") for cell in cells) + " |")
     return "\n".join(lines) + "\n"
@@ -532,6 +534,8 @@ def main():
         return 1
     if order.diff:
         return print_diffs(mutants)
+    # A unit test detects these bugs, so they need no seeds.
+    mutants = [mutant for mutant in mutants if "Tests" not in mutant.headers]
     builder = Builder(shlex.split(order.prefix), all_mutants)
     notes = ResultCache(order.again)
     for mutant in mutants:
