@@ -93,7 +93,7 @@ final class NodeStorage {
                 in: metadataDirectory.directory.path, configuration, on: world.fileSystem,
                 now: world.dataLoops[0].wallTime)
             metadata.reserve = metadataDirectory.handle.reserve
-            try metadata.updateMarkers(
+            let isRolledBack = try metadata.updateMarkers(
                 configuration,
                 partitionDirectories: checked.replicaDirectories.map(\.directory.path))
             let opening = metadata.log.recoveryReport
@@ -111,6 +111,7 @@ final class NodeStorage {
                         "fault": opening.firstCorruption ?? "none",
                     ])
             }
+            if isRolledBack { log.metadataLogRolledBack(to: metadata.log.logEndOffset) }
             if metadata.dataLossMarker.exists, configuration.isController {
                 log.warn(
                     "metadataLogDataLost",
@@ -128,5 +129,20 @@ final class NodeStorage {
         } catch {
             throw StartError(error.description)
         }
+    }
+}
+
+extension Log {
+    /// Logs that the metadata log is shorter than it was in an earlier run of the node.
+    fileprivate func metadataLogRolledBack(to end: Offset) {
+        warn(
+            "metadataLogRolledBack",
+            [
+                "logEnd": end.rawValue,
+                "cause": "The metadata directory is older than the node's other log directories.",
+                "remedy":
+                    "The node fetches the newer metadata from the other controllers. If it is the only "
+                    + "controller, check the topics, their configs and the ACLs for lost changes.",
+            ])
     }
 }

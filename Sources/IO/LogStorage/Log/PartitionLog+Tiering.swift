@@ -52,6 +52,8 @@ public struct SegmentUploadSource: Sendable {
     public let producerSnapshot: SharedBytes
     /// The leader epochs up to the end of the segment, in the format of `leader-epoch-checkpoint`.
     public let leaderEpochs: SharedBytes
+    /// The check of the base offsets and the leader epochs, which the CRCs of the batches do not cover.
+    public let spanVerifier: SpanVerifier
 }
 
 /// The producer snapshot at the end of a sealed segment, which an upload reads outside the event loop.
@@ -144,7 +146,8 @@ extension PartitionLog {
         return SegmentUploadSource(
             path: segments[index].path(.log), newestTime: try segments[index].newestTime(),
             transactionIndex: aborted.finish(), producerSnapshot: snapshot,
-            leaderEpochs: LeaderEpochFile.render(epochs.entries.filter { $0.startOffset < end }))
+            leaderEpochs: LeaderEpochFile.render(epochs.entries.filter { $0.startOffset < end }),
+            spanVerifier: SpanVerifier(segments[index].spans))
     }
 
     /// Deletes the oldest local segments that exceed a local retention limit and end at or below `uploadedEnd`.
