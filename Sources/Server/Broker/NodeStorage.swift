@@ -140,9 +140,7 @@ extension Log {
             [
                 "logEnd": end.rawValue,
                 "cause": "The metadata directory is older than the node's other log directories.",
-                "remedy":
-                    "The node fetches the newer metadata from the other controllers. If it is the only "
-                    + "controller, check the topics, their configs and the ACLs for lost changes.",
+                "remedy": Remedy.checkRolledBackMetadata,
             ])
     }
 }

@@ -230,9 +230,10 @@ struct RecoveryPropertyTests {
         try history.test.removeManifest()
         checkpoints.expectsManifest = true
         try history.open(checkpoints, confirmsGaps: false)
-        // The broker must not be preferred in an election, and the lost offsets must stay suspect after a restart.
+        // A log with an unconfirmed gap must not be preferred in an election, also after another restart.
         for _ in 0..<2 {
             let (log, health) = (history.log, history.log.health)
+            #expect(health.unconfirmedGaps.isEmpty || health.isIncomplete)
             let suspect = health.unconfirmedGaps + health.damagedRanges.map(\.offsets)
             let unnoticed = try batches.filter { batch in
                 guard batch.baseOffset < log.logEndOffset,
@@ -242,7 +243,7 @@ struct RecoveryPropertyTests {
                     from: batch.lastOffset, upTo: log.logEndOffset, maxBytes: 1, minOneBatch: true)
                 return try slice.isEmpty || RecordBatchView(slice.load()).header != batch
             }
-            #expect(health.isIncomplete && unnoticed.isEmpty, "\(health)")
+            #expect(!health.isWhole && unnoticed.isEmpty, "\(health)")
             try history.checkpoint()
             history.test.saved.logStartOffset = checkpoints.logStartOffset
             try history.open(history.test.saved, confirmsGaps: false)

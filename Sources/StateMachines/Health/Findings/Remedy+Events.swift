@@ -26,6 +26,10 @@ extension Remedy {
             + "plan a recovery; for a broker's copy, add --from with its log directory",
         run: "martlet storage recover-quorum -c FILE --dry-run")
 
+    package static let checkRolledBackMetadata = keepingData(
+        "start the other controllers, which have the newer metadata; if this node is the only controller, check "
+            + "the topics, their configs and the ACLs for lost changes")
+
     package static let electWithoutMetadata = discarding(
         "the topics of any existing cluster",
         "to form a new cluster, start the available voters once with \(waitOverride)")
