@@ -133,10 +133,12 @@ public final class DiskReserve: Sendable {
     /// Releases steps until a quarter of the reserve's bytes and inodes is free on the disk, because opening the logs
     /// writes files. Releases at most a quarter of the reserve. Blocks on disk I/O.
     public func releaseForOpeningLogs() throws(FileError) {
-        let steps = Self.stepCount / 4
+        let (steps, directory) = (Self.stepCount / 4, PathName.parent(of: path))
         for _ in 0..<steps {
-            let usage = try FileSystemUsage(at: PathName.parent(of: path), on: fileSystem)
-            guard usage.freeBytes < size / 4 || usage.inodes?.free ?? .max < steps else { return }
+            let freeInodes = try fileSystem.inodeCounts(at: directory)?.free ?? .max
+            guard try fileSystem.freeBytes(at: directory) < size / 4 || freeInodes < steps else {
+                return
+            }
             try release(for: .metadata)
         }
     }
