@@ -127,15 +127,15 @@ let sources: KeyValuePairs<String, [Target]> = [
             for: .size),
         module("MartletClient", uses: "ClientSetup", "Serialization"),
     ],
-    "Sources/Adapters": [
-        module("RemoteLogClient", uses: "ClientRuntime", "TieredStorage", for: .size),
-        module("MirrorRuntime", uses: "BackupRuntime", "MirrorCore", "Mirroring", for: .size),
-    ],
     "Sources/Backup": [
         module("BackupCore", uses: "Cryptography", "InternalRecords", "Records"),
         module("BackupRuntime", uses: "BackupCore", "ClientRuntime", "LogStorage", "ObjectAccess"),
         module("MirrorCore", uses: "BackupCore", "Metadata", "Patterns", for: .size),
         module("QuorumRecovery", uses: "LogStorage", "Metadata", for: .size),
+    ],
+    "Sources/Adapters": [
+        module("RemoteLogClient", uses: "ClientRuntime", "TieredStorage", for: .size),
+        module("MirrorRuntime", uses: "BackupRuntime", "MirrorCore", "Mirroring", for: .size),
     ],
     "Sources/Simulation": [
         module("SimulatedIO", uses: "Ports", "Wire", for: .innerLoop),
