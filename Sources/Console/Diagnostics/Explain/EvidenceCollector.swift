@@ -110,7 +110,7 @@ final class EvidenceCollector: Sendable {
     private func snapshot(of topics: [TopicDescription]) async throws(ClientError)
         -> (ClusterSnapshot, throttled: Set<Identifier>)
     {
-        let outcome = await probe.run()
+        let outcome = await probe.probeUntilConfirmed()
         await probe.close()
         var snapshot: ClusterSnapshot
         switch outcome {
