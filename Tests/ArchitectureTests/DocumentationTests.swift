@@ -74,7 +74,7 @@ struct DocumentationTests {
                 #expect(exists, "\(place): the test \(path) does not exist")
             }
         }
-        #expect(ids.count == 324)
+        #expect(ids.count == 325)
     }
 
     @Test func `the feature summary has the correct counts for each area`() throws {

@@ -196,7 +196,7 @@ enum ModuleLayers {
             "RegistryCore", "RegistryServer",
             "SQLClient", "NodeTools", "BackupTools", "ObjectAccess", "ObjectStore", "RemoteStorage",
             "Bytes", "Telemetry", "Platform", "Networking", "LogDirectories", "LogStorage",
-            "ServerCore",
+            "ServerCore", "ReplicaRecovery",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "ClientRuntime", "ToolKit",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",
             "ChildSupervision", "IdentityProviders", "MartletClient", "ConnectAPI",

@@ -15,7 +15,8 @@ public import Model
 /// The hold time doubles whenever a location becomes slow again, which limits how often its ISRs change.
 ///
 /// A follower in another rack may be far away on purpose. Unless that follower reports slow syncs, its latency must
-/// therefore also be `outlierFactor` times its own *baseline*, the lowest latency that it has sustained (decision 0401).
+/// therefore also be `outlierFactor` times its own *baseline*, the lowest latency that it has sustained
+/// (decision 0401).
 public struct SlowReplicaDetector: Sendable {
     static let outlierFactor = 4
     /// How long a location must be an outlier before it is slow. A shorter delay, such as one long sync, is ignored.

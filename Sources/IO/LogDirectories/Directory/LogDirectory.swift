@@ -8,6 +8,8 @@ public import Ports
 public final class LogDirectory: Sendable {
     /// The name of the file in which a broker stores its registration.
     public static let registrationFileName = ".martlet_registration"
+    /// The name of the directory's journal.
+    static let journalFileName = ".martlet_journal"
 
     public let path: String
     public let fileSystem: any FileSystem
@@ -160,7 +162,7 @@ public final class LogDirectory: Sendable {
                 wasWrittenByKafka || areHighWatermarksFromKafka && !highWatermarks.isEmpty
             // Every version that keeps a journal also writes manifests.
             checkpointState.expectsManifest =
-                !checkpointState.wasUsedByKafka && files.contains(JournalFile.name)
+                !checkpointState.wasUsedByKafka && files.contains(LogDirectory.journalFileName)
             return checkpointState
         }
     }

@@ -6,7 +6,7 @@ public import Ports
 /// The file `.martlet_journal` of a log directory: a header in a protected block, followed by a ring buffer of groups.
 /// All methods block on disk I/O.
 public struct JournalFile: Sendable {
-    public static let name = ".martlet_journal"
+    public static let name = LogDirectory.journalFileName
     /// The end of the registration file's first line while the directory has a journal.
     public static let registrationSuffix = " journal"
     private static let version: UInt8 = 0

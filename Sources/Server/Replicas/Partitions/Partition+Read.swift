@@ -138,12 +138,7 @@ extension Partition {
         {
             return .failure(.notLeaderOrFollower)
         }
-        var result = FetchPartitionResult()
-        result.highWatermark = highWatermark
-        result.logStartOffset = log.earliestOffset
-        result.lastStableOffset = lastStableOffset
-        result.readableEnd = readableEnd(for: reader)
-        result.hasNewHighWatermark = target.needsHighWatermark(highWatermark)
+        var result = resultWithoutRecords(of: target, for: reader)
         result.preferredReplica = preferredReadReplica(for: reader, from: target.fetchOffset)
         guard result.preferredReplica == nil else { return result }
         if case .follower(let id, _) = reader, isOverReplicationQuota(for: id) { return result }
@@ -184,6 +179,19 @@ extension Partition {
         } catch {
             return failure(error, readingAt: target.fetchOffset, for: reader)
         }
+    }
+
+    /// Returns a result that has the offsets of this replica, but no records yet.
+    private func resultWithoutRecords(of target: FetchPartitionParams, for reader: FetchClient)
+        -> FetchPartitionResult
+    {
+        var result = FetchPartitionResult()
+        result.highWatermark = highWatermark
+        result.logStartOffset = log.earliestOffset
+        result.lastStableOffset = lastStableOffset
+        result.readableEnd = readableEnd(for: reader)
+        result.hasNewHighWatermark = target.needsHighWatermark(highWatermark)
+        return result
     }
 
     /// Returns the reason why a consumer may not read beyond `end`, or nil if the log ends there.

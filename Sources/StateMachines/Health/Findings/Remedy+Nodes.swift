@@ -61,7 +61,8 @@ extension Remedy {
     package static func reachServers(wasAccepted: Bool) -> Remedy {
         let security =
             "; a broker that has reached its limit of connections or open files closes new connections, and reports "
-            + "connections-rejected in its metrics; a SASL or TLS listener also requires security.protocol in the client configuration"
+            + "connections-rejected in its metrics; a SASL or TLS listener also requires security.protocol in "
+            + "the client configuration"
         return .keepingData(
             "check the host and port, list the other brokers in --bootstrap-server or MARTLET_BOOTSTRAP_SERVER, "
                 + "or start the brokers (`martlet up` starts a local cluster); \(quorumHint)"
