@@ -14,8 +14,7 @@ final class MySQLTableReader: CapturedTableReader {
     private let context: any PluginContext
     private let cancellation = SQLCancellation()
     private let writer: BinlogEventWriter
-    /// The warnings about columns. These warnings are not logged, because the running task already reports them.
-    private let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
+    private let lostValues: LostValues
     private let source: SnapshotTables
     /// The connection for table scans, or nil if the last scan has failed and may have left its query open.
     private var scanConnection: MariaDBConnection?
@@ -27,10 +26,13 @@ final class MySQLTableReader: CapturedTableReader {
     init(_ settings: MySQLSettings, context: any ConnectorContext) throws(ConnectError) {
         let writer = BinlogEventWriter(settings)
         (self.settings, self.context, self.writer) = (settings, context, writer)
+        // Do not log the warnings about columns, because the running task already reports them.
+        let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
+        lostValues = LostValues(reportedTo: warnings)
         let history = try SchemaHistory(settings, context: context)
         let historyID = try context.offsets(for: [writer.events.partition])[
             writer.events.partition]?["history_id"]?.integer
-        source = try context.interruption.runCancellable(cancellation) { [cancellation, warnings] in
+        source = try context.interruption.runCancellable(cancellation) { [cancellation] in
             // The history is optional here. The history only supplies the original names of a few types, such as
             // BOOLEAN.
             _ = try historyID.map(history.recover)
@@ -53,6 +55,10 @@ final class MySQLTableReader: CapturedTableReader {
         }
     }
 
+    func mayHideTables() throws(ConnectError) -> Bool {
+        try runCancellable { try ServerCheck(catalog: catalog).mayHideCapturedTables() }
+    }
+
     func sampleEvent(of name: String) throws(ConnectError) -> ConnectRecord {
         try withScan(of: name, suffix: " LIMIT 1") { scan, origin in
             let table = scan.table
@@ -72,16 +78,16 @@ final class MySQLTableReader: CapturedTableReader {
     func readRows(of name: String, _ receive: (ConnectRecord) throws -> Void) throws(ConnectError) {
         try withScan(of: name, suffix: "") { scan, origin in
             while try scan.advance() {
-                if let column = scan.columnWithAlteredDate {
-                    warnings.set(
-                        "dateAltered", about: "\(name).\(column)",
-                        "The column \(name).\(column) has a zero date, an invalid date or a year below 100, for which "
-                            + "the events contain null or another day. Correct the dates, or exclude the column."
-                    )
-                }
                 try receive(event(of: scan.cells(), in: scan.table, origin: origin))
             }
         }
+    }
+
+    /// Opens a connection that reads only committed rows, even if the server's default is READ UNCOMMITTED.
+    private func connectForScans() throws -> MariaDBConnection {
+        let connection = try catalog.connect()
+        try connection.execute("SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")
+        return connection
     }
 
     /// Starts the query of a table, and passes the query and the field `source` of its events to `body`.
@@ -90,7 +96,7 @@ final class MySQLTableReader: CapturedTableReader {
     ) throws(ConnectError) -> Result {
         try runCancellable {
             let (qualified, connection) = (
-                try requireName(name), try scanConnection.take() ?? catalog.connect()
+                try requireName(name), try scanConnection.take() ?? connectForScans()
             )
             let changed = ConnectError(
                 .failed, "DDL has changed the table \(name) during the verification.",
@@ -130,9 +136,7 @@ final class MySQLTableReader: CapturedTableReader {
         }
     }
 
-    func missingValuesCause(in name: String) -> String? {
-        warnings.firstText(of: ["valueReplacedByNull", "dateAltered"]) { $0.hasPrefix("\(name).") }
-    }
+    func missingValuesCause(in name: String) -> String? { lostValues.causes[name] }
 
     func isPlaceholder(_ value: Value) -> Bool { false }
 

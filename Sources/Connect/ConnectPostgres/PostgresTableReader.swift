@@ -18,6 +18,7 @@ final class PostgresTableReader: CapturedTableReader {
     private let catalog: PostgresCatalog
     private let writer: PostgresEventWriter
     private let placeholder: ToastPlaceholder
+    private let lostValues: LostValues
     /// The connection for table scans, or nil if the last scan has failed and may have left its query open.
     private var scanCatalog: PostgresCatalog?
     private var knownTables: [String: PostgresCatalog.Table] = [:]
@@ -29,6 +30,7 @@ final class PostgresTableReader: CapturedTableReader {
         placeholder = ToastPlaceholder(settings[Keys.placeholder])
         // Do not log the catalog's warnings about columns, because the running task already reports them.
         let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
+        lostValues = LostValues(reportedTo: warnings)
         catalog = try context.interruption.runCancellable(cancellation) { [cancellation] in
             try PostgresCatalog(settings, warnings: warnings, cancellation: cancellation)
         }
@@ -43,6 +45,9 @@ final class PostgresTableReader: CapturedTableReader {
                 estimatedRows: $0.estimatedRows)
         }
     }
+
+    /// PostgreSQL's catalog shows all tables to every user.
+    func mayHideTables() -> Bool { false }
 
     func sampleEvent(of name: String) throws(ConnectError) -> ConnectRecord {
         try runCancellable {
@@ -76,9 +81,8 @@ final class PostgresTableReader: CapturedTableReader {
     }
 
     func missingValuesCause(in name: String) -> String? {
-        catalog.warnings.firstText(of: ["columnOmitted", "valueReplacedByNull"]) {
-            $0.hasPrefix("\(name).")
-        }
+        catalog.warnings.firstText(of: ["columnOmitted"]) { $0.hasPrefix("\(name).") }
+            ?? lostValues.causes[name]
     }
 
     func isPlaceholder(_ value: Value) -> Bool { placeholder.matchesAfterConversion(value) }

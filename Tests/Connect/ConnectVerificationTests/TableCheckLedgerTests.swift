@@ -116,4 +116,19 @@ struct TableCheckLedgerTests {
         _ = ledger.update(to: ["a": "2"], exemptions: ["a": "No snapshot."])
         #expect([before, summary(ledger)] == ["a UNVERIFIED", "a CHECKING"])
     }
+
+    @Test func `a restored ledger requests a check only if a topic that existed has another ID`()
+        throws
+    {
+        var ledger = verifiedLedger(["a", "b", "c"])
+        for (table, id) in [("a", "1"), ("b", "2"), ("c", nil)] {
+            ledger.recordTopic("topic-\(table)", id: id, of: table)
+        }
+        ledger = try restored(ledger)
+        ledger.updateTopics(to: ["topic-a": "1", "topic-b": "3", "topic-c": "4"])
+        let before = summary(ledger)
+        ledger.updateTopics(to: ["topic-a": "1", "topic-b": "3"])
+        #expect(before == "b CHECKING, a VERIFIED, c VERIFIED")
+        #expect(summary(ledger) == "b CHECKING, c CHECKING, a VERIFIED")
+    }
 }

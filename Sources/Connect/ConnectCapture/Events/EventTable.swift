@@ -40,6 +40,10 @@ package final class EventTable {
     /// If this method returns, the caller replaces the value with null.
     package func reportUnrepresentable(_ field: EventField, _ cause: String, remedy: String) throws
     {
+        let text = {
+            "\(cause) in \(self.name).\(field.name), so the event contains null for that column. \(remedy)"
+        }
+        reportLostValue(text)
         switch settings[CaptureKeys.conversionFailures] {
         case .fail:
             throw ConnectError(.fatal, "\(cause) in \(name).\(field.name).", remedy: remedy)
@@ -47,11 +51,13 @@ package final class EventTable {
         case .warn:
             guard reportedColumns[field.index] != warnings.removalCount else { return }
             reportedColumns[field.index] = warnings.removalCount
-            warnings.set(
-                "valueReplacedByNull", about: "\(name).\(field.name)",
-                "\(cause) in \(name).\(field.name), so the event contains null for that column. \(remedy)"
-            )
+            warnings.set("valueReplacedByNull", about: "\(name).\(field.name)", text())
         }
+    }
+
+    /// Reports that an event lacks the real value of a column, so that the table does not count as verified.
+    package func reportLostValue(_ cause: () -> String) {
+        warnings.onLostValue?(name.description, cause)
     }
 
     /// Makes the fields of a required column optional, so that an event can contain null for the column.

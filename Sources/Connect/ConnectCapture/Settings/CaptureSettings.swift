@@ -147,9 +147,11 @@ package final class CaptureSettings {
 extension CaptureSettings {
     var checkSettings: TableChecks.Settings {
         var result = TableChecks.Settings()
-        (result.mode, result.interval) = (
-            self[Keys.verificationMode], self[Keys.verificationInterval]
-        )
+        result.mode = self[Keys.verificationMode]
+        // The limit of 35 years prevents an overflow when the interval is converted back to milliseconds.
+        result.interval = min(self[Keys.verificationInterval], .milliseconds(1 << 40))
+        result.skipsRowChanges = self[Keys.skippedOperations].contains(
+            where: ["c", "u", "d"].contains)
         result.rowsPerSecond = self[Keys.verificationRate]
         let hasEvent = !self[Keys.skippedOperations].contains("d")
         result.deletions = (hasEvent, hasEvent && self[Keys.writesTombstones])

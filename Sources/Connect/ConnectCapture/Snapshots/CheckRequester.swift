@@ -6,15 +6,14 @@ internal import TextFormats
 /// The task's side of the background verification (decision 0375). This class requests checks, keeps the ledger in the
 /// task's offsets, and handles the requests of the verifying threads. It is confined to the task's thread.
 package final class CheckRequester {
-    package static let offsetKey = "verified_tables"
-    /// The name prefixes and suffixes of the settings that determine the topic, the key or the value of a record.
-    private static let recordSettings = (
-        prefixes: [
-            "column.", "key.converter", "message.key.", "predicates", "topic.delimiter",
-            "transforms", "value.converter",
-        ],
-        suffixes: [".adjustment.mode", ".handling.mode", ".precision.mode", ".unknown.datatypes"]
-    )
+    package static let offsetKey = TableCheckLedger.offsetKey
+    /// The name prefixes of the settings that do not affect the records of a verified table. After a change of any
+    /// other setting, the task checks the tables again.
+    private static let unrelatedSettings = [
+        "database.", "errors.", "heartbeat.", "incremental.", "max.", "poll.", "producer.",
+        "schema.exclude.", "schema.history.", "schema.include.", "signal.", "snapshot.", "status.",
+        "table.", "topic.creation.", "verification.",
+    ]
 
     package let warnings: TaskWarnings
     /// The ledger as of the last call of `finishBatch`, serialized for the task's offset.
@@ -30,15 +29,17 @@ package final class CheckRequester {
         throws(ConnectError)
     {
         (checks, settings, self.warnings) = (writer.checks, writer.settings, warnings)
-        let (prefixes, suffixes) = Self.recordSettings
         let relevant = settings.config.properties.filter { name, _ in
-            prefixes.contains { name.hasPrefix($0) } || suffixes.contains { name.hasSuffix($0) }
+            !Self.unrelatedSettings.contains { name.hasPrefix($0) }
         }
         settingsDigest = TableCheckLedger.digest(
             of: relevant.map { "\($0)=\($1)" }.sorted().joined(separator: "\n"))
         if let json = try offset?.json(of: Self.offsetKey, named: Self.offsetKey) {
             let ledger = TableCheckLedger(stored: json, settingsDigest: settingsDigest)
             checks.withState { $0.ledger = ledger }
+        }
+        warnings.onLostValue = { [checks] table, _ in
+            checks.withState { $0.ledger.recordLostValue(in: table) }
         }
         warnings.onWarning = { [checks] kind, subject in
             guard LossWarnings.lostChangeKinds.contains(kind) else { return }
@@ -84,9 +85,7 @@ package final class CheckRequester {
     }
 
     private func settingThatOmitsRows(of table: TableName) throws -> String? {
-        if settings[CaptureKeys.skippedOperations].contains(where: ["c", "u", "d"].contains) {
-            return CaptureKeys.skippedOperations.name
-        }
+        if checks.settings.skipsRowChanges { return CaptureKeys.skippedOperations.name }
         if settings.snapshotQuery(for: table) != nil { return CaptureKeys.snapshotOverrides.name }
         let isRead = try SnapshotRequest(.initial).tables(settings).accepts(table.description)
         return isRead ? nil : CaptureKeys.snapshotTables.name

@@ -6,6 +6,9 @@ internal import SQLClient
 /// The checks that detect server settings and table definitions with which rows can change without complete binlog
 /// events.
 struct ServerCheck {
+    /// A name that no database and no table is expected to have.
+    private static let missingName = "martlet privilege probe"
+
     private typealias Requirement = (name: String, accepts: (String) -> Bool, value: String)
 
     let catalog: MySQLCatalog
@@ -138,24 +141,44 @@ struct ServerCheck {
         }
     }
 
+    /// Returns false only if the user can see every table that the filters match. The binlog also has the rows of the
+    /// tables that the user cannot see.
+    func mayHideCapturedTables() throws -> Bool {
+        // Only a user with the global SELECT privilege may read a database that does not exist.
+        if try canReadAllTables(in: Self.missingName) { return false }
+        let tables = settings[CaptureKeys.tablesIncluded]
+        if Self.areAllNames(tables.texts) {
+            let visible = try catalog.tables { _ in true }.map(\.name.description)
+            if try tables.expressions(matchingNoneOf: visible).isEmpty { return false }
+        }
+        let databases = settings[MySQLKeys.databasesIncluded]
+        let visible = Array(try catalog.databases().keys)
+        return try !Self.areAllNames(databases.texts)
+            || !databases.expressions(matchingNoneOf: visible).isEmpty
+            || !visible.allSatisfy(canReadAllTables)
+    }
+
     /// Returns the captured databases in which the filters may match a table that the user cannot see.
     private func partlyReadableDatabases() throws -> [String] {
-        let included = settings[CaptureKeys.tablesIncluded]
-        guard
-            included.isEmpty
-                || included.texts.contains(where: { $0.contains(where: "*+?[(|".contains) })
-        else { return [] }
-        return try catalog.databases().keys.filter { database in
-            // Query a table that does not exist. The server reports the table as missing only to a user who may read
-            // the whole database, and returns a permission error to other users.
-            let probe = TableName(schema: database, table: "martlet privilege probe")
-            do throws(SQLError) {
-                try catalog.connection.execute("SELECT 1 FROM \(sql: probe.sql) LIMIT 0")
-                return false
-            } catch {
-                guard !error.isRetriable, error.kind != .cancelled else { throw error }
-                return error.kind == .permission
-            }
+        guard !Self.areAllNames(settings[CaptureKeys.tablesIncluded].texts) else { return [] }
+        return try catalog.databases().keys.filter { try !canReadAllTables(in: $0) }
+    }
+
+    /// Returns true if an include list has entries, and each entry is a name instead of a pattern.
+    private static func areAllNames(_ entries: [String]) -> Bool {
+        !entries.isEmpty && !entries.contains { $0.contains(where: "*+?[(|".contains) }
+    }
+
+    /// Queries a table that does not exist. The server reports the table as missing only to a user who may read the
+    /// whole database, and returns a permission error to other users.
+    private func canReadAllTables(in database: String) throws -> Bool {
+        let probe = TableName(schema: database, table: Self.missingName)
+        do throws(SQLError) {
+            try catalog.connection.execute("SELECT 1 FROM \(sql: probe.sql) LIMIT 0")
+            return true
+        } catch {
+            guard !error.isRetriable, error.kind != .cancelled else { throw error }
+            return error.kind != .permission
         }
     }
 

@@ -110,16 +110,6 @@ final class TableScan {
             table: table.name, key: keyIndexes.map(literal(at:)), keyColumns: keyColumns)
     }
 
-    /// The name of the first column in the current row whose date the conversion replaces with null or another day.
-    var columnWithAlteredDate: String? {
-        table.converters.indices.first { index in
-            guard let converter = table.converters[index], let range = current.ranges[index] else {
-                return false
-            }
-            return converter.altersDate(ofText: current.bytes[range])
-        }.map { table.definition.columns[$0].name }
-    }
-
     /// Loads the next row. After the last row, this method returns false and keeps the current row.
     func advance() throws -> Bool {
         guard try spare.read(from: connection) else { return false }

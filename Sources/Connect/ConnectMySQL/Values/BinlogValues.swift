@@ -38,6 +38,7 @@ struct CalendarValue {
     /// True if the day exists in the calendar. With `ALLOW_INVALID_DATES`, the server also stores February 30.
     var isValidDay: Bool {
         guard !isZero, month <= 12 else { return false }
+        guard day > 28 else { return true }
         let nextMonth = CivilDate(year: year + month / 12, month: month % 12 + 1, day: 1)
         return CivilDate(year: year, month: month, day: day).daysSince1970 < nextMonth.daysSince1970
     }

@@ -103,6 +103,7 @@ final class CapturedTable {
                 value = try converter.read(storage, size: size, from: &row)
             }
             cells[index] = try value ?? replaceUnrepresentable(at: index)
+            reportAlteration(by: converter, at: index)
         }
         return cells
     }
@@ -116,6 +117,7 @@ final class CapturedTable {
                 cells[index] =
                     try converter.value(ofText: bytes[range], hasBinaryJSON: hasBinaryJSON)
                     ?? replaceUnrepresentable(at: index)
+                reportAlteration(by: converter, at: index)
             } else if !converter.schema.isOptional, field(at: index)?.schema.isOptional == false {
                 // A custom snapshot query may omit a NOT NULL column.
                 try events.makeColumnOptional(index)
@@ -150,6 +152,14 @@ final class CapturedTable {
     private func field(at index: Int) -> EventField? {
         events.valueFields.first { $0.index == index }
             ?? events.keyFields.first { $0.index == index }
+    }
+
+    @inline(__always)
+    private func reportAlteration(by converter: ColumnConverter, at index: Int) {
+        guard let alteration = converter.alteration.take() else { return }
+        events.reportLostValue {
+            "The column \(name).\(definition.columns[index].name) has \(alteration.rawValue)"
+        }
     }
 
     private func replaceUnrepresentable(at index: Int) throws -> Value {

@@ -6,7 +6,21 @@ internal import ConnectDatabase
 ///
 /// Each conversion returns nil if the schema cannot represent the value.
 final class ColumnConverter {
+    /// The ways in which a conversion replaces a value with another value, as Debezium does.
+    enum Alteration: String {
+        case date = """
+            a zero date, an invalid date or a year below 100, for which the events contain null or another day. \
+            Correct the dates, or exclude the column.
+            """
+        case unsignedBigint = """
+            a number above the range of a signed BIGINT, for which the events contain a negative number. \
+            Set bigint.unsigned.handling.mode=precise.
+            """
+    }
+
     private(set) var schema = Schema.string
+    /// The alteration of a value that was converted since the caller last cleared this property.
+    var alteration: Alteration?
 
     private let kind: ColumnKind
     private let isUnsigned: Bool
@@ -39,6 +53,7 @@ final class ColumnConverter {
             of: column, isPrecise: settings[MySQLKeys.unsignedBigintMode] == .precise)
         target = schema.kind
         let defaultValue = column.defaultText.flatMap(value(ofDefault:)) ?? .null
+        alteration = nil
         schema = schema.modified {
             ($0.isOptional, $0.defaultValue) = (column.isOptional, defaultValue)
         }
@@ -159,13 +174,6 @@ final class ColumnConverter {
         }
     }
 
-    /// Returns true if a value of a query's result is a date that the conversion replaces with null or another day.
-    func altersDate(ofText text: ArraySlice<UInt8>) -> Bool {
-        guard kind == .date || kind == .datetime || kind == .timestamp else { return false }
-        guard let calendar = CalendarValue(text), calendar.isValidDay else { return true }
-        return adjustsYears && calendar.year < 100
-    }
-
     /// Returns the labels of a SET whose bits are set, separated by commas.
     private func joinedLabels(ofSet bits: UInt64) -> String {
         var (joined, rest) = ("", bits)
@@ -191,7 +199,10 @@ final class ColumnConverter {
     /// Converts an integer. The bits of a BIGINT UNSIGNED are passed as a signed number.
     @inline(__always)
     private func value(ofInteger number: Int64) -> Value? {
-        if target == .int64 { return .int64(number) }
+        if target == .int64 {
+            if isUnsigned, number < 0 { alteration = .unsignedBigint }
+            return .int64(number)
+        }
         if target == .int32 { return Int32(exactly: number).map { .int32($0) } }
         if target == .int16 { return Int16(exactly: number).map { .int16($0) } }
         if target == .boolean { return .boolean(number != 0) }
@@ -216,6 +227,7 @@ final class ColumnConverter {
 
     /// Converts a DATE or a DATETIME. As in Debezium, a zero date is null, or 1970-01-01 in a NOT NULL column.
     private func value(of calendar: CalendarValue) -> Value? {
+        if !calendar.isValidDay || (adjustsYears && calendar.year < 100) { alteration = .date }
         if calendar.isZero, isOptional { return .null }
         var calendar = calendar
         if adjustsYears, (1...99).contains(calendar.year) {
@@ -227,6 +239,7 @@ final class ColumnConverter {
 
     /// Converts a TIMESTAMP from microseconds since 1970. The value 0 is the zero date.
     private func value(ofInstant microseconds: Int64) -> Value {
+        if microseconds == 0 { alteration = .date }
         if microseconds == 0, isOptional { return .null }
         return TemporalFormat.isoValue(of: SQLDateTime(microseconds: microseconds), digits: length)
     }

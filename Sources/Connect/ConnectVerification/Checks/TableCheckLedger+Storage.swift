@@ -1,8 +1,12 @@
+package import ConnectAPI
 package import TextFormats
 
 /// The serialization of the ledger in a source offset. The serialized ledger may omit any table, because a restarted
 /// task checks each omitted table again.
 extension TableCheckLedger {
+    /// The member of the source offset that holds the ledger.
+    package static let offsetKey = "verified_tables"
+
     private static let storedBytesMax = 16_384
     /// The approximate size in bytes of the punctuation of one table.
     private static let overheadBytes = 6
@@ -23,7 +27,9 @@ extension TableCheckLedger {
                 separator: ":", omittingEmptySubsequences: false)
             guard parts.count == 4 else { continue }
             let flags = parts[3]
-            var entry = Entry(fingerprint: String(parts[0]))
+            let digests = parts[0].split(separator: ".", omittingEmptySubsequences: false)
+            var entry = Entry(fingerprint: String(digests[0]))
+            if digests.count == 3 { entry.topic = (String(digests[1]), String(digests[2])) }
             entry.checkedAt = Int64(parts[1]).map { min(max($0, 0), 1 << 60) }
             entry.suspicion = flags.contains("s") ? Self.restoredSuspicion : nil
             if let rows = Int64(parts[2]) {
@@ -38,7 +44,8 @@ extension TableCheckLedger {
         }
     }
 
-    /// Returns the JSON text for an offset. Each table has the form `fingerprint:time:differing rows:flags`.
+    /// Returns the JSON text for an offset. Each table has the form `fingerprint:time:differing rows:flags`. After a
+    /// check, the fingerprint has the suffix `.topic name.topic ID`, which consists of digests.
     package func stored(settingsDigest: String) -> String {
         // Store the tables with a suspicious event first, because a restarted task cannot detect that event again.
         let ordered = entries.map { ($1.suspicion == nil ? 1 : 0, $0) }.sorted { $0 < $1 }
@@ -56,6 +63,25 @@ extension TableCheckLedger {
         ]).text()
     }
 
+    /// Returns an offset from which a task checks its verified tables again. The worker stores this form of an offset
+    /// that a user has written, because the user may have moved the position past some changes.
+    package static func requestingChecks(in offset: SourceOffset) throws(ConnectError)
+        -> SourceOffset
+    {
+        guard let text = offset[offsetKey]?.string else { return offset }
+        let json: JSONValue
+        do { json = try JSONValue(parsing: text) } catch {
+            throw ConnectError(
+                .failed, "The offset's member \(offsetKey) is \(error).",
+                remedy: "Remove the member from the offset.")
+        }
+        // No task has an empty digest of its settings.
+        let ledger = TableCheckLedger(stored: json, settingsDigest: "")
+        var result = offset
+        result[offsetKey] = .string(ledger.stored(settingsDigest: ""))
+        return result
+    }
+
     /// The flags are `p` (a check is pending), `s` (suspected), `e` (records may have expired) and `x` (exempt).
     private static func storedText(of entry: Entry) -> String {
         var flags = (entry.request == nil ? "" : "p") + (entry.suspicion == nil ? "" : "s")
@@ -69,6 +95,7 @@ extension TableCheckLedger {
         case .unverifiable, .failed, nil: break
         }
         let time = entry.checkedAt.map { String($0) } ?? ""
-        return [entry.fingerprint, time, rows, flags].joined(separator: ":")
+        let topic = entry.topic.map { ".\($0.name).\($0.id)" } ?? ""
+        return [entry.fingerprint + topic, time, rows, flags].joined(separator: ":")
     }
 }

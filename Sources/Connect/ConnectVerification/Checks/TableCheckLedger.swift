@@ -36,6 +36,9 @@ package struct TableCheckLedger: Sendable {
 
     struct Entry: Sendable {
         var fingerprint = TableCheckLedger.digest(of: "")
+        /// Short digests of the name and the ID of the topic at the last check. The ID is empty if the topic did not
+        /// exist.
+        var topic: (name: String, id: String)?
         var outcome: Outcome?
         var checkedAt: Int64?
         /// The event that may have changed rows without change events since the table was last verified.
@@ -56,7 +59,7 @@ package struct TableCheckLedger: Sendable {
     /// True once the ledger has listed all captured tables. From then on, a table without an entry is a new table.
     var isComplete = false
     /// A number that changes whenever the status or the stored form may have changed.
-    package private(set) var version = 0
+    package internal(set) var version = 0
     private var sequence = 0
 
     package init() {}
@@ -116,6 +119,16 @@ package struct TableCheckLedger: Sendable {
     package mutating func requestChecksOfAllTables(because event: String, isRecurring: Bool = false)
     {
         for name in tables { requestCheck(of: name, because: event, isRecurring: isRecurring) }
+    }
+
+    /// Records that an event lacks the real value of a column. The table needs no check if its status already shows a
+    /// problem, or if the table is exempt.
+    package mutating func recordLostValue(in table: String) {
+        guard let entry = entries[table] else { return }
+        switch entry.outcome {
+        case .equal, .failed, nil: requestCheck(of: table, because: nil, isRecurring: true)
+        case .differs, .unverifiable, .exempt: break
+        }
     }
 
     /// Requests a check of the tables that differ, because a snapshot may have repaired their topics.

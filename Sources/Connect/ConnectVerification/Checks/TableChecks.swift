@@ -13,6 +13,8 @@ package final class TableChecks: Sendable {
         package var rowsPerSecond = 1
         /// Whether the connector writes an event for a deleted row, and whether a tombstone follows that event.
         package var deletions = (hasEvent: true, hasTombstone: true)
+        /// True if `skipped.operations` omits inserts, updates or deletes, so that any write can cause a difference.
+        package var skipsRowChanges = false
 
         package init() {}
     }

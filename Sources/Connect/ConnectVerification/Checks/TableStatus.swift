@@ -39,9 +39,14 @@ extension TableCheckLedger {
     /// Returns the status of each table, with the tables that need attention first.
     ///
     /// - Parameter runsChecks: False if no background thread performs the requested checks.
-    package func statuses(runsChecks: Bool) -> [TableStatus] {
+    /// - Parameter skipsRowChanges: True if the connector discards some changes, so that no table remains verified.
+    package func statuses(runsChecks: Bool, skipsRowChanges: Bool = false) -> [TableStatus] {
         let all = entries.sorted { $0.key < $1.key }.map {
-            Self.status(of: $0, entry: $1, runsChecks: runsChecks)
+            var entry = $1
+            if skipsRowChanges, entry.outcome == .equal {
+                entry.outcome = .exempt("The setting skipped.operations omits rows of the table.")
+            }
+            return Self.status(of: $0, entry: entry, runsChecks: runsChecks)
         }
         return TableStatus.State.allCases.flatMap { state in all.filter { $0.state == state } }
     }

@@ -31,6 +31,9 @@ package protocol CapturedTableReader: AnyObject {
     /// Returns the tables that the connector captures.
     func tables() throws(ConnectError) -> [CapturedTableDescription]
 
+    /// Returns true if the database user's privileges may hide a captured table from `tables`.
+    func mayHideTables() throws(ConnectError) -> Bool
+
     /// Returns the snapshot event of the table's first row. For an empty table, the event has arbitrary values.
     func sampleEvent(of table: String) throws(ConnectError) -> ConnectRecord
 

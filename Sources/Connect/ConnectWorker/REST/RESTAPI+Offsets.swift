@@ -1,6 +1,7 @@
 internal import ClientRuntime
 internal import ConnectAPI
 internal import ConnectCore
+internal import ConnectVerification
 internal import HTTP
 internal import Model
 internal import Platform
@@ -145,8 +146,11 @@ extension RESTAPI {
         let store = try services.storedOffsets()
         let current = try store.read(services.interruption)
         if changes == nil { offsets = current.mapValues { _ in nil } }
-        let isManaged = try (services.makeConnector() as? any SourceConnector)?.alterOffsets(
-            offsets)
+        let connector = try services.makeConnector()
+        let isManaged = try (connector as? any SourceConnector)?.alterOffsets(offsets)
+        if connector is any VerifiableSource {
+            offsets = try offsets.mapValues { try $0.map(TableCheckLedger.requestingChecks) }
+        }
         try store.write(offsets, within: .seconds(60))
         return isManaged == true
     }

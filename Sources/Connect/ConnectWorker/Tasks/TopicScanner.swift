@@ -27,8 +27,23 @@ final class TopicScanner {
         self.init(services, admin: admin)
     }
 
+    /// Creates the scanner of a verification. A source connector has no consumer settings, so the scanner uses the
+    /// producer settings of a source connector that writes to another cluster.
+    convenience init(verifying services: PluginServices) throws(ConnectError) {
+        let isRemote =
+            services.setup.plugin.kind != .sink
+            && services.setup.settings.values["producer.override.bootstrap.servers"] != nil
+        try self.init(services, role: isRemote ? .producer : .consumer)
+    }
+
     init(_ services: PluginServices, admin: BlockingAdmin) {
         (self.services, self.admin) = (services, admin)
+    }
+
+    /// Returns the ID of each topic that the scanner may describe, by name.
+    func topicIDs() throws(ConnectError) -> [String: String] {
+        let topics = try admin.perform("list the topics") { try await $0.listTopics() }
+        return Dictionary(topics.map { ($0.name.text, "\($0.id)") }) { $1 }
     }
 
     /// Returns the offsets from the log start to the last stable offset of each partition. A topic that does not exist

@@ -213,7 +213,10 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         guard let (connection, version) = verified else { return }
         let checks = connection.checks
         if let ledger = checks.withState({ $0.ledger.version == version ? nil : $0.ledger }) {
-            services.publish(tables: ledger.statuses(runsChecks: checks.settings.mode != .off))
+            let settings = checks.settings
+            services.publish(
+                tables: ledger.statuses(
+                    runsChecks: settings.mode != .off, skipsRowChanges: settings.skipsRowChanges))
             verified?.publishedVersion = ledger.version
         }
         guard connection.hasUnconfirmedRecords else { return }

@@ -7,6 +7,8 @@ internal import Platform
 /// The thread that performs the checks that a capture task requests, for as long as the task runs (decision 0375).
 enum BackgroundVerifier {
     private static let pollInterval = Duration.milliseconds(250)
+    /// The topics are listed as often as the offsets are flushed, but at least at this interval.
+    private static let topicListingIntervalMax = Duration.seconds(60)
     /// The maximum number of tables in one verification. The status shows a result only after the verification has
     /// compared all its tables.
     private static let tablesMax = 32
@@ -16,11 +18,28 @@ enum BackgroundVerifier {
             Signals.blockBrokenPipesOnCurrentThread()
             let services = PluginServices(
                 Job(setup.name), setup, worker: worker, interruption: task.end)
+            var nextTopicListing = Duration.zero
             while !task.end.isRequested {
+                if services.uptime >= nextTopicListing {
+                    detectRecreatedTopics(of: task, services)
+                    nextTopicListing =
+                        services.uptime
+                        + min(worker.config[WorkerSetting.flushInterval], topicListingIntervalMax)
+                }
                 checkDueTables(of: task, services)
                 task.end.sleepUnlessInterrupted(for: pollInterval)
             }
         }.detach()
+    }
+
+    private static func detectRecreatedTopics(of task: VerifiedTask, _ services: PluginServices) {
+        guard task.checks.withState({ $0.ledger.hasComparedTopics }) else { return }
+        do {
+            let ids = try TopicScanner(verifying: services).topicIDs()
+            task.checks.withState { $0.ledger.updateTopics(to: ids) }
+        } catch {
+            if !task.end.isRequested { services.warn("tableCheckFailed", error) }
+        }
     }
 
     private static func checkDueTables(of task: VerifiedTask, _ services: PluginServices) {

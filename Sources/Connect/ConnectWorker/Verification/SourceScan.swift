@@ -246,6 +246,11 @@ final class SourceScan {
             return try session.countAsSkipped(subject, in: group, after: error.error)
         }
         guard let effects = effects(of: decoded, in: group) else {
+            // An event from before the table had a key provides no row to a consumer that applies events by key. The
+            // row therefore counts as missing until a repair or a change has written the row with its key.
+            let isEventOrTombstone =
+                ChangeEventContents.connectorName(of: decoded) != nil || decoded.value.value.isNull
+            if keylessColumns[group] == nil, isEventOrTombstone { return }
             let cause =
                 keylessColumns[group] == nil
                 ? "The record has no key."

@@ -19,6 +19,8 @@ final class SourceVerification {
     private var repairObstacles: [String: String] = [:]
     /// The topics whose oldest records Kafka has deleted.
     private var shortenedTopics: Set<String> = []
+    /// The IDs that the topics had before the first comparison, by name.
+    private var topicIDs: [String: String] = [:]
 
     init(_ session: VerificationSession, reader: any CapturedTableReader) {
         (self.session, self.reader) = (session, reader)
@@ -35,7 +37,10 @@ final class SourceVerification {
         let tables = try router.selectedTables()
         // Wait for the events of all earlier changes. An old event that arrives after the comparison could overwrite
         // the latest record of its key, although the status shows the table as verified.
-        if ticket != nil { try session.waitUntilStreamed(by: reader) }
+        if ticket != nil {
+            try session.waitUntilStreamed(by: reader)
+            topicIDs = try session.scanner.topicIDs()
+        }
         var (results, differingKeys) = try compare(tables)
         var isRepairUnfinished = false
         for _ in 0..<Self.repairsMax {
@@ -116,6 +121,8 @@ final class SourceVerification {
                 && (result.hasUndecidedKeys || isRepairUnfinished)
             checks.withState { state in
                 for table in result.tables {
+                    let topic = result.topics[0]
+                    state.ledger.recordTopic(topic, id: topicIDs[topic], of: table)
                     state.ledger.record(
                         outcome, of: table, ticket: needsRetry ? .intermediate : ticket, now: now,
                         readingTime: readingTime)

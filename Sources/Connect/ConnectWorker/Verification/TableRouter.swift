@@ -112,12 +112,20 @@ final class TableRouter {
         return .columns(columns)
     }
 
-    /// Returns a sample event after the transforms, or the unchanged event if a transform drops or rejects the event.
+    /// Returns a sample event after the transforms.
+    ///
+    /// This method skips a transform that drops or rejects the sample. The table's other rows may pass that transform,
+    /// and the later transforms then determine the topic of these rows.
     private func transform(_ event: ConnectRecord) throws(ConnectError) -> ConnectRecord {
-        do { return try session.pipeline.transform(event) ?? event } catch {
-            // Ignore a data error in the sample. If the transform also rejects real rows, the scan reports the error.
-            guard error.error.kind == .data else { throw error.error }
-            return event
+        var record = event
+        for step in session.pipeline.steps {
+            do {
+                if try step.applies(to: record) { record = try step.apply(to: record) ?? record }
+            } catch {
+                // If the transform also rejects rows of the table, the scan reports the error.
+                guard error.kind == .data else { throw error }
+            }
         }
+        return record
     }
 }

@@ -29,6 +29,11 @@ struct TopicRepair {
         let cause: String
     }
 
+    private static let hiddenTables = Obstacle(
+        cause:
+            "they may belong to a captured table that the database user cannot see. Grant SELECT on all databases, or "
+            + "list only readable tables by name in table.include.list")
+
     private let session: VerificationSession
     private let reader: any CapturedTableReader
     private let router: TableRouter
@@ -47,6 +52,8 @@ struct TopicRepair {
         let topics = Set(tables.map { Identifier($0.topic) })
         try session.waitForTask("waiting for another repair") { task.beginRepair(of: topics) }
         defer { task.endRepair() }
+        // Only a transform can route a hidden table to the topic of another table.
+        let mayShareTopics = try !session.pipeline.steps.isEmpty && reader.mayHideTables()
         let scan = SourceScan(session, reader: reader, router: router, repairing: keys)
         try scan.readTables(tables)
         var templates: [Int: DeletionTemplate] = [:]
@@ -58,14 +65,25 @@ struct TopicRepair {
         try session.waitUntilStreamed(by: reader)
         try scan.readNewRecords()
         var obstacles: [Int: String] = [:]
-        let results = try session.compareTablesWithTopics { difference in
-            guard let template = templates[difference.group] else { return }
-            do { try correct(difference, template: template, scan: scan) } catch let error
-                as Obstacle
-            {
+        // Write all deletions first. A deleted row and a new row can have different record keys although a consumer
+        // treats them as one row, for example after a column was added to the primary key.
+        _ = try session.compareTablesWithTopics { difference in
+            guard difference.inTopic.count > difference.inTable.count,
+                let template = templates[difference.group]
+            else { return }
+            do {
+                guard !mayShareTopics else { throw Self.hiddenTables }
+                try deleteSurplusRows(difference, template: template, scan: scan)
+            } catch let error as Obstacle {
                 obstacles[difference.group] =
                     "A repair cannot delete the rows that are only in the topic, because \(error.cause)."
             }
+        }
+        let results = try session.compareTablesWithTopics { difference in
+            let (inTable, inTopic) = (difference.inTable, difference.inTopic)
+            guard inTable.count >= inTopic.count, templates[difference.group] != nil else { return }
+            try enqueue(
+                Correction(payload: inTable.payload), times: max(inTable.count - inTopic.count, 1))
         }
         try session.waitForTask("writing the corrections") { task.repairSummary != nil }
         var outcome = Outcome()
@@ -78,19 +96,16 @@ struct TopicRepair {
         return outcome
     }
 
-    /// Gives the task the records that remove one difference.
+    /// Gives the task the records that delete a row that is only in the topic.
     ///
     /// If the topic has too many copies of a row without a key, this method deletes all copies and then adds the
     /// table's copies again. The result is then also correct for a consumer that has discarded the duplicates, or that
     /// applies a delete event to all identical rows.
-    private func correct(
+    private func deleteSurplusRows(
         _ difference: TableComparison.DifferingKey, template: DeletionTemplate, scan: SourceScan
     ) throws {
         let (inTable, inTopic) = (difference.inTable, difference.inTopic)
         var row = inTable.count > 0 ? try Correction(payload: inTable.payload) : nil
-        guard inTopic.count > inTable.count else {
-            return try enqueue(row, times: max(inTable.count - inTopic.count, 1))
-        }
         guard !scan.groupsWithSkippedRows.contains(difference.group) else {
             throw Obstacle(cause: "some rows of the table cannot be compared")
         }

@@ -56,11 +56,7 @@ final class VerificationSession {
         let (setup, worker) = (services.setup, services.worker)
         let isSink = setup.plugin.kind == .sink
         pipeline = try RecordPipeline(setup.config, worker: worker.config, plugins: worker.plugins)
-        // A source connector has no consumer settings. If it writes to another cluster, read with its producer
-        // settings.
-        let isRemote =
-            !isSink && setup.settings.values["producer.override.bootstrap.servers"] != nil
-        scanner = try TopicScanner(services, role: isRemote ? .producer : .consumer)
+        scanner = try TopicScanner(verifying: services)
         comparison = TableComparison(
             isSink ? .topicToTable : .tableToTopic, makeFile: Self.makeTemporaryFile)
     }
