@@ -247,6 +247,8 @@ class LongSessions(RemedyCase):
             Quorum(brokers=2, controllers=1, static=True),
             broker_session_timeout_ms=600_000,
             replica_lag_time_max_ms=600_000,
+            # The controller would otherwise move the leaderships of a frozen broker while the test compares the views.
+            broker_unreachable_timeout_ms=-1,
             offsets_topic_replication_factor=1,
         )
         address = f"127.0.0.1:{cluster.controller_port(12)}"

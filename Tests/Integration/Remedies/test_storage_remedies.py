@@ -21,8 +21,6 @@ from support.storage.missing_segments import segments
 from support.storage.set_aside import entries
 from support.storage.small_disk import MIB, SKIP_REASON
 
-pytestmark = pytest.mark.deferrable
-
 # These records fill three segments of 1 MiB.
 LARGE_RECORDS = [record.ljust(140_000, b".") for record in RECORDS]
 
@@ -170,6 +168,7 @@ class OneBroker(RemedyCase):
         self.follow("stop the quorum that lacks your topics|stop the nodes on which", by=other.nodes[2].kill)
 
 
+@pytest.mark.deferrable
 @unittest.skipIf(SKIP_REASON, SKIP_REASON)
 class SmallDisks(RemedyCase):
     """A broker with two log directories, and a dedicated controller. Each directory has a small file system."""

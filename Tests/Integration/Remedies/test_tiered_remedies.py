@@ -17,8 +17,6 @@ from support.storage.set_aside import entries
 from support.storage.small_disk import MIB
 from support.storage.tiering import TIERED_TOPIC, TieredCluster, objects_in, read_numbers
 
-pytestmark = pytest.mark.deferrable
-
 METADATA_SERVERS = "rlmm.config.remote.log.metadata.common.client.bootstrap.servers"
 
 
@@ -56,6 +54,12 @@ class TieredCase(RemedyCase):
 
 
 class OneBroker(TieredCase):
+    def setUp(self):
+        super().setUp()
+        # An outage of the store would also cause findings for the topics of earlier tests. A failed read remains a
+        # finding until a client reads that partition again.
+        self.keeps_cluster = False
+
     @ends("remote-upload", "remote-read", "remote-delete")
     def test_mounting_the_store_again_resumes_uploads_reads_and_deletions(self):
         for topic in "growing", "expiring":
@@ -135,6 +139,8 @@ class OneBroker(TieredCase):
     @ends("remote-enable", "remote-upload")
     def test_a_cluster_with_old_metadata_enables_tiered_storage_again_and_takes_its_prefix_over(self):
         metadata = os.path.join(self.data, "__cluster_metadata-0")
+        # The old metadata must already contain the topic __remote_log_metadata.
+        self.cluster.create_tiered_topic("earlier", 30)
         self.cluster.create_topic("reverted", segment_bytes=MIB)
         self.cluster.fill("reverted", range(100))
         self.nodes[1].terminate(TIMEOUT)
@@ -152,9 +158,9 @@ class OneBroker(TieredCase):
         self.cluster.fill("reverted", range(100, 130))
         self.follow("take the prefix over", "remote-upload", discards=True, FILE=self.nodes[1].config)
         self.assert_reads("reverted", range(130))
-        self.keeps_cluster = False
 
 
+@pytest.mark.deferrable
 class TwoBrokers(TieredCase):
     brokers = 2
 
@@ -171,6 +177,7 @@ class TwoBrokers(TieredCase):
 
 
 @needs_seaweedfs
+@pytest.mark.deferrable
 class OnS3(TieredCase):
     @classmethod
     def setUpClass(cls):
