@@ -10,6 +10,8 @@ package import ToolKit
 package enum ClusterMirrorsCommand: Tool {
     package static let name = "cluster-mirrors"
     package static let summary = "Mirror the topics of another cluster, and fail over to them."
+    /// No release of Kafka has the script of KIP-1279.
+    package static let scripts: [String] = []
     package static let flags = [
         Flag.bootstrapServer, Flag.commandConfig, Flag.timeout,
         Flag("mirror", .value("name"), "The mirror."),

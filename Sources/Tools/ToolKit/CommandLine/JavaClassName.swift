@@ -4,7 +4,6 @@ enum JavaClassName {
         "AclCommand": "acls",
         "BrokerApiVersionsCommand": "broker-api-versions",
         "ClientMetricsCommand": "client-metrics", "ClusterTool": "cluster",
-        "ClusterMirrorCommand": "cluster-mirrors",
         "DelegationTokenCommand": "delegation-tokens",
         "ConfigCommand": "configs", "ConsoleConsumer": "console-consumer",
         "ConsoleProducer": "console-producer", "ConsumerGroupCommand": "consumer-groups",
