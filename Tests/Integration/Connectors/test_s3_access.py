@@ -111,7 +111,15 @@ class S3Access(S3TestCase):
 
     def test_s3_sink_renews_its_web_identity_credentials_with_the_rotated_token_before_they_expire(self):
         statuses = []
-        self.proxy.respond = lambda request: statuses.append((response := self.forward(request))[0]) or response
+
+        def record_status(request):
+            response = self.forward(request)
+            # Before each upload, the sink checks with a HEAD request that the object's key is free.
+            if (request.command, response[0]) != ("HEAD", 404):
+                statuses.append(response[0])
+            return response
+
+        self.proxy.respond = record_status
         token = self.files / "token"
         token.write_text(self.issuer.token("first", life=600))
         self.restart_with(AWS_WEB_IDENTITY_TOKEN_FILE=token, AWS_ROLE_ARN=WRITER)
