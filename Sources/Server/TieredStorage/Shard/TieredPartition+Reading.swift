@@ -16,6 +16,28 @@ struct AbortedTransactionSearch {
     var found: [AbortedTransaction] = []
 }
 
+/// All aborted transactions whose markers are in a range of remote offsets.
+///
+/// Each read within a long transaction must search the transaction indexes up to the end of that transaction. With this
+/// copy, a sequential reader downloads these indexes once instead of once per read, even if they exceed the cache.
+struct ScannedAborts {
+    private static let transactionsMax = 1_024
+
+    private(set) var offsets: Range<Offset>
+    private(set) var transactions: [AbortedTransaction] = []
+
+    init(at offset: Offset) { offsets = offset..<offset }
+
+    /// Adds the transactions whose markers are in `next`, if `next` continues the range and the limit allows them.
+    mutating func extend(by next: Range<Offset>, _ added: [AbortedTransaction]) {
+        guard next.lowerBound == offsets.upperBound,
+            transactions.count + added.count <= Self.transactionsMax
+        else { return }
+        offsets = offsets.lowerBound..<next.upperBound
+        transactions += added.filter { next.contains($0.lastOffset) }
+    }
+}
+
 /// The methods that read records from tiered storage.
 ///
 /// A read never waits, and uses only cached data. If data is missing from the cache, the read starts a download and
@@ -255,12 +277,12 @@ extension TieredPartition {
         for offsets: Range<Offset>, _ remote: RemoteLog, at offset: inout Offset,
         found: inout [AbortedTransaction]
     ) throws(ReadInterruption) -> [AbortedTransaction] {
+        if offset == offsets.lowerBound, !scannedAborts.offsets.contains(offset) {
+            scannedAborts = ScannedAborts(at: offset)
+        }
         while offset < remote.localOffsets.lowerBound {
-            let part = try part(at: offset, in: remote)
-            let segment = cached(part.segment)
-            let transactions = try segment.abortedTransactions()
-            segment.releaseTransactionIndex()
-            for transaction in transactions
+            let part = try abortMarkers(from: offset, in: remote)
+            for transaction in part.transactions
             where part.offsets.contains(transaction.lastOffset) {
                 if transaction.firstOffset < offsets.upperBound { found.append(transaction) }
                 if transaction.lastStableOffset >= offsets.upperBound { return found }
@@ -271,6 +293,22 @@ extension TieredPartition {
             try partition.log.abortedTransactions(from: offset, to: offsets.upperBound)
         }
         return found + local
+    }
+
+    /// Returns a range of remote offsets that starts at `offset`, and at least the aborted transactions whose markers
+    /// are in that range.
+    private func abortMarkers(from offset: Offset, in remote: RemoteLog) throws(ReadInterruption)
+        -> (offsets: Range<Offset>, transactions: [AbortedTransaction])
+    {
+        if scannedAborts.offsets.contains(offset) {
+            return (offset..<scannedAborts.offsets.upperBound, scannedAborts.transactions)
+        }
+        let part = try part(at: offset, in: remote)
+        let segment = cached(part.segment)
+        let transactions = try segment.abortedTransactions()
+        segment.releaseTransactionIndex()
+        scannedAborts.extend(by: part.offsets, transactions)
+        return (part.offsets, transactions)
     }
 
     private func readingLocalLog<Value>(_ body: () throws(LogError) -> Value)

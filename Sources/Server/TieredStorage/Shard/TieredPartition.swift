@@ -72,6 +72,8 @@ final class TieredPartition {
     var cursors: [Offset: SegmentCursor] = [:]
     /// The searches for aborted transactions that a download has interrupted, keyed by the offsets of their reads.
     var abortSearches: [Range<Offset>: AbortedTransactionSearch] = [:]
+    /// The aborted transactions that the latest search has read from the transaction indexes.
+    var scannedAborts = ScannedAborts(at: .zero)
     /// The searches by timestamp that wait for a download.
     var waitingSearches: [() -> Void] = []
     private(set) lazy var waiter = makeWaiter()
