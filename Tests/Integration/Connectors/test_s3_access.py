@@ -114,8 +114,8 @@ class S3Access(S3TestCase):
 
         def record_status(request):
             response = self.forward(request)
-            # Before each upload, the sink checks with a HEAD request that the object's key is free.
-            if (request.command, response[0]) != ("HEAD", 404):
+            # Before each upload, the sink requests the first byte of the object to check that the key is free.
+            if (request.headers.get("range"), response[0]) != ("bytes=0-0", 404):
                 statuses.append(response[0])
             return response
 
