@@ -58,6 +58,8 @@ class Allocations:
 
     windows = 15
     summarize = staticmethod(statistics.median)
+    # The offset commit keeps the default durability, so its count includes the journal.
+    settings = {}
 
     def __init__(self, directory):
         self.binary = BINARY
@@ -82,6 +84,8 @@ class Instructions:
     windows = 5
     # Periodic work that happens to fall into a window can only raise that window's count.
     summarize = staticmethod(min)
+    # The baseline has no instruction count for a commit through the journal, so the offsets topic does not sync.
+    settings = {"log_flush_before_ack": "false"}
 
     def __init__(self, directory):
         # Valgrind does not understand Swift's debugging information.
@@ -119,7 +123,8 @@ def count(counter):
     """Returns the count per request, keyed by request name."""
     found = {}
     # An instrumented node is slow. Long timeouts keep the controller from fencing it.
-    with Cluster(1, broker_session_timeout_ms=120_000, broker_heartbeat_interval_ms=20_000) as cluster:
+    timeouts = {"broker_session_timeout_ms": 120_000, "broker_heartbeat_interval_ms": 20_000}
+    with Cluster(1, **timeouts, **counter.settings) as cluster:
         node = cluster.nodes[1]
         node.binary, node.prefix = counter.binary, counter.prefix
         cluster.start(timeout=120)
