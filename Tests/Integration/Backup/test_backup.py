@@ -530,6 +530,11 @@ class Running(OneBroker):
         self.assertEqual(read(self.replace_source(), "orders"), expected)
 
     def test_a_backup_covers_more_partitions_than_fit_into_one_fetch_request(self):
+        # A debug build on a busy machine cannot checkpoint this many partitions twice a second.
+        node = self.source.nodes[1]
+        node.terminate()
+        node.write_config(log_flush_offset_checkpoint_interval_ms=60_000)
+        self.start_restored(self.source)
         self.source.create_topic("wide", 3_100)
         produce(self.source, "wide", [{"value": "last", "partition": 3_099}])
         self.assertNotIn("returns no records", self.back_up(self.source).stderr)
