@@ -3,6 +3,7 @@ package import LogStorage
 package import Model
 package import Ports
 package import ServerCore
+internal import Synchronization
 internal import Telemetry
 
 /// The scheduler of periodic log maintenance: checkpoints, ISR shrinking, retention and producer expiration. It also
@@ -253,12 +254,13 @@ package final class LogMaintenanceScheduler {
             .map { (kind: $0, rows: rows($0, of: id, in: gathered.offsets)) }
         // A round that skips a file does not count, because the newer collection may not be written to this directory.
         let isComplete = own.count == kinds.count
+        // Each file has its own work item, so that the syncs of records wait for only one file. On a slow disk, a sync
+        // that waited for all files would count as a stall.
+        let writer = CheckpointFileWriter(open.directory)
+        for file in own.dropLast() { open.handle.flusher.perform { writer.write(file) } }
         open.handle.flusher.perform { [shards] in
-            do throws(FileError) {
-                try open.directory.checkPresent()
-                for (kind, rows) in own { try open.directory.write(kind, rows) }
-            } catch {
-                let failure = error
+            writer.write(own.last)
+            if let failure = writer.failure {
                 me.post { scheduler, done in
                     scheduler.handleWriteFailure(open, failure)
                     done(scheduler, open.handle.isOffline)
@@ -379,6 +381,27 @@ package final class LogMaintenanceScheduler {
         node.log.writeSummaries()
         node.log.info("stopped", ["node": node.configuration.nodeID.rawValue])
         done()
+    }
+}
+
+/// The writer of one log directory's checkpoint files in one round. It writes no further file after a failure.
+private final class CheckpointFileWriter: Sendable {
+    private let directory: LogDirectory
+    private let firstFailure = Mutex<FileError?>(nil)
+
+    init(_ directory: LogDirectory) { self.directory = directory }
+
+    var failure: FileError? { firstFailure.withLock { $0 } }
+
+    /// Checks that the directory still exists, and writes `file` unless it is nil. Blocks on disk I/O.
+    func write(_ file: (kind: OffsetCheckpoint.Kind, rows: [TopicPartition: Offset])?) {
+        guard failure == nil else { return }
+        do throws(FileError) {
+            try directory.checkPresent()
+            if let file { try directory.write(file.kind, file.rows) }
+        } catch {
+            firstFailure.withLock { $0 = error }
+        }
     }
 }
 
