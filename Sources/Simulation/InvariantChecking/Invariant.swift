@@ -103,6 +103,8 @@ public enum Invariant: String, CaseIterable, Sendable {
     case uncleanElectionKeepsUploads
     /// A replica whose remote segments are missing from the metadata topic neither uploads nor deletes segments.
     case lostMetadataStopsTiering
+    /// A new cluster that attaches the bucket serves every record that is only in the bucket, and no aborted record.
+    case attachedTopicsAreComplete
     /// The metadata topic has three replicas, of which two must be in sync (KAFKA-19858).
     case metadataTopicIsReplicated
     /// Only the leader reports a copy lag or a deletion lag, and it also does so while the store is down.

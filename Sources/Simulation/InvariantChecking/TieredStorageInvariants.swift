@@ -33,6 +33,8 @@ package final class TieredStorageInvariants {
         /// True once any object of the segment has been deleted. A write after that deletion leaves an orphaned object,
         /// which no broker tracks.
         var wasDeleted = false
+        /// True if the remote log metadata may have lost this segment. Only an operator can then remove the objects.
+        var mayLeak = false
 
         var isComplete: Bool { objects.count == RemoteObjectKind.allCases.count }
     }
@@ -58,6 +60,17 @@ package final class TieredStorageInvariants {
 
     /// Allows the removal of a topic's objects, because the topic is deleted or its tiered storage is disabled.
     package func release(_ topic: Identifier) { topics[topic] = nil }
+
+    /// Exempts all existing segments from the check for leaks, because the remote log metadata was lost.
+    package func allowLeaksOfExistingSegments() {
+        segments = segments.mapValues { segments in
+            segments.mapValues { segment in
+                var segment = segment
+                segment.mayLeak = true
+                return segment
+            }
+        }
+    }
 
     package func allowDeletion(_ partition: TopicPartition, upTo offset: Offset) {
         let known = partitions[partition]?.requestedStart ?? .zero
@@ -206,7 +219,7 @@ package final class TieredStorageInvariants {
                 // the new leader has uploaded these offsets.
                 let isAbandoned =
                     !segment.isComplete && state.validOffsets(of: segment) == segment.offsets
-                return !segment.objects.isEmpty
+                return !segment.objects.isEmpty && !segment.mayLeak
                     && (isAbandoned || segment.offsets?.upperBound ?? .zero <= start)
             }.map { keys.key(.log, of: $0.key) }
         }.min()

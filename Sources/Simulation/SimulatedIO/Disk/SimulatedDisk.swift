@@ -223,6 +223,14 @@ public final class SimulatedDisk: @unchecked Sendable {
 
     // MARK: Syncs
 
+    /// Makes all files and directory entries durable, as the kernel does within about 30 seconds.
+    public func writeBack() {
+        for change in nameChanges { change.applyDurably() }
+        nameChanges = []
+        durableNamesVersion += 1
+        for file in paths.compactMap(file(at:)) { file.synced(file.mark) }
+    }
+
     /// Returns a random latency for an fsync that starts now.
     func randomSyncLatency() -> Duration {
         let length = time.microseconds(syncLatency)

@@ -32,15 +32,19 @@ public final class SimulatedAdmin: @unchecked Sendable {
     // MARK: Operations
 
     /// Creates a topic. The request goes to `node` if one is given, and otherwise to any broker.
+    ///
+    /// - Parameter attachment: The ID and the first leader epoch of a topic that continues its segments in a bucket.
     public func createTopic(
         _ name: Identifier, partitionCount: Int32, replicationFactor: Int16 = 3,
         settings: [(name: String, value: String)] = [], through node: BrokerID? = nil,
+        attachment: (id: TopicID, leaderEpoch: LeaderEpoch)? = nil,
         then: @escaping () -> Void = {}
     ) {
         let topic = NewTopic(
             name: name, partitionCount: partitionCount, replicationFactor: replicationFactor,
             configs: settings.map { ConfigSetting($0, $1) })
         var request = NewTopic.request(creating: [topic])
+        if let attachment { request.topics[0].attachment = attachment }
         request.timeoutMs = Self.serverTimeout
         perform("create \(name)", request, to: node.map { .node($0) } ?? .any) { [self] response in
             let error = response.topics.first?.errorCode ?? .unknownServerError

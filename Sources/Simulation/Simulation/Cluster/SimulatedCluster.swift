@@ -58,7 +58,7 @@ public final class SimulatedCluster {
 
     /// The journal sizes that the seeds use in turn, unless the plan sets a size. The rings are small, so that they
     /// wrap and fill. The size 0 disables the journal.
-    private static let journalSizes = [0, 256 << 10, 2 << 20, 64 << 10, 512 << 10]
+    static let journalSizes = [0, 256 << 10, 2 << 20, 64 << 10, 512 << 10]
 
     private static func configuration(
         of member: ClusterSpec.Member, in plan: ClusterSpec, seed: UInt64

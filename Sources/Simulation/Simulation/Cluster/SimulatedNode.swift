@@ -87,6 +87,14 @@ public final class SimulatedNode: @unchecked Sendable {
     /// The metadata image that the node published most recently.
     public private(set) var metadata: MetadataImage?
 
+    /// Returns the sorted paths of a replica's files, without the files that the node has set aside.
+    func paths(of partition: TopicPartition, endingIn suffix: String) -> [String] {
+        directories.map { "\($0)/\(partition)" }.flatMap { path in
+            (disk.directory(at: path)?.entries.keys.filter { $0.hasSuffix(suffix) } ?? []).sorted()
+                .map { "\(path)/\($0)" }
+        }
+    }
+
     // MARK: Formatting
 
     /// Formats the node's directories, as `storage format` does.

@@ -1,5 +1,7 @@
+internal import Bytes
 internal import ClientRuntime
 internal import Configuration
+internal import Model
 internal import ObjectAccess
 internal import Ports
 internal import RemoteLogClient
@@ -12,15 +14,12 @@ extension SimulatedObjectStore {
     func backend(
         for process: SimulatedProcess, in world: NodeEnvironment, _ configuration: NodeConfiguration
     ) -> TieredStorageBackend {
-        var layout = RemoteStorageSettings(location: .directory(path: "/bucket"))
-        layout.chunkSize = 1 << 10
         let runtime = ClientRuntime(
             loop: world.dataLoops[0], transport: world.transport, entropy: world.entropy)
         do {
             let settings = try MetadataTopicSettings(configuration.settings)
-            let storage = try RemoteStorageManager(
-                store: client(for: process), settings: layout, fileSystem: world.fileSystem,
-                entropy: world.entropy)
+            let storage = storageManager(
+                for: process, fileSystem: world.fileSystem, entropy: world.entropy)
             // With this block size, a segment of 1 KiB has several blocks, and read-ahead downloads the blocks in two
             // groups.
             return TieredStorageBackend(
@@ -31,5 +30,27 @@ extension SimulatedObjectStore {
         } catch {
             preconditionFailure("invalid tiered storage settings for a simulated node: \(error)")
         }
+    }
+
+    /// Returns the object through which a process reads and writes the segments in this bucket.
+    func storageManager(
+        for process: SimulatedProcess, fileSystem: any FileSystem, entropy: any RandomSource
+    ) -> RemoteStorageManager {
+        var layout = RemoteStorageSettings(location: .directory(path: "/bucket"))
+        layout.chunkSize = 1 << 10
+        do {
+            return try RemoteStorageManager(
+                store: client(for: process), settings: layout, fileSystem: fileSystem,
+                entropy: entropy)
+        } catch {
+            preconditionFailure("invalid layout of a simulated bucket: \(error)")
+        }
+    }
+
+    /// Returns a healthy store that has the same objects, and that runs in another virtual time.
+    func copy(in time: VirtualTime) -> SimulatedObjectStore {
+        let copy = SimulatedObjectStore(time: time, seed: UInt64(requestCount))
+        for key in keys { copy[key] = self[key] }
+        return copy
     }
 }

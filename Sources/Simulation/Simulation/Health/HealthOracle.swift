@@ -27,7 +27,7 @@ final class HealthOracle {
     }
 
     private let cluster: SimulatedCluster
-    private let workloads: [Workload]
+    private let watched: [Workload]
     /// The time since which each outage has lasted, and the latest time at which a finding has explained it.
     private var outages: [Outage: (since: Instant, explained: Instant?)] = [:]
     /// The acknowledged and the consumed end of each partition, with the time at which each last changed.
@@ -41,7 +41,7 @@ final class HealthOracle {
     ///
     /// - Parameter workloads: Workloads that have a producer with `acks=all` and a consumer from `startReading`.
     init(watching workloads: [Workload], on cluster: SimulatedCluster) {
-        (self.cluster, self.workloads) = (cluster, workloads)
+        (self.cluster, watched) = (cluster, workloads)
         scheduleCheck()
     }
 
@@ -109,7 +109,7 @@ final class HealthOracle {
         -> [(outage: Outage, since: Instant?, partitions: [TopicPartition])]
     {
         var found: [(outage: Outage, since: Instant?, partitions: [TopicPartition])] = []
-        for workload in workloads {
+        for workload in watched {
             for partition in workload.partitions {
                 let (end, consumed) = (
                     workload.history.end(of: partition), workload.history.readEnd(of: partition)
@@ -176,12 +176,6 @@ final class HealthOracle {
             let unexpected = problems?.filter { finding in
                 if finding.isOf(.voterReplaced) { return !hasReplacedVoter }
                 guard finding.isOf(.setAside, .lostRecords) else { return true }
-                // A broker cannot assess a stray log, such as a log whose first sync a power loss has interrupted. The
-                // broker therefore reports its records as committed, and an operator must examine them.
-                let entries = finding.evidence.split(separator: "(").dropFirst()
-                if !entries.isEmpty, entries.allSatisfy({ $0.hasPrefix("stray-log") }) {
-                    return false
-                }
                 return !finding.partitions.allSatisfy {
                     partitionsWithLostRecords.contains($0) || mayHaveLostRecords($0)
                 }
@@ -202,5 +196,29 @@ final class HealthOracle {
     private static func list(_ findings: [HealthFinding]) -> String {
         let texts = findings.map { "[\($0.check)] \($0.problem) (\($0.evidence))" }
         return texts.isEmpty ? "no finding" : texts.joined(separator: " ")
+    }
+}
+
+/// The oracle as a part of a swarm run. Random faults end within seconds, so the oracle also makes some faults last.
+extension HealthOracle: SwarmPart {
+    /// The time without progress after which a client may be affected by an outage.
+    private static let stallMin = Duration.seconds(2)
+
+    /// Delays the healing of the current faults for `outageMax`, if these faults cause an outage.
+    func inject(_ fault: Fault) -> Bool {
+        guard fault == .lastingOutage, confirmedCount == 0 else { return false }
+        cluster.time.advance(Self.stallMin + Self.interval)
+        let deadline = cluster.time.now + Self.outageMax + Self.interval
+        while isOutageLikely, confirmedCount == 0, cluster.time.now < deadline,
+            !cluster.time.isHalted
+        {
+            cluster.time.advance(Self.interval)
+        }
+        return confirmedCount > 0
+    }
+
+    private var isOutageLikely: Bool {
+        let oldest = (Array(written.values) + read.values).map(\.at).min() ?? cluster.time.now
+        return cluster.time.now - oldest >= Self.stallMin || isQuorumFragile
     }
 }

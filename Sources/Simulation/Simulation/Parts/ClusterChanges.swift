@@ -40,7 +40,8 @@ final class ClusterChanges: SwarmPart {
     var workloads: [Workload] { volatileTopic.map { [$0] } ?? [] }
 
     func start() {
-        volatileTopic?.start(1, every: .milliseconds(180), kind: cluster.pick([.acksZero, .acksOne]))
+        volatileTopic?.start(
+            1, every: .milliseconds(180), kind: cluster.pick([.acksZero, .acksOne]))
     }
 
     func performRandomOperation() {
@@ -70,7 +71,8 @@ final class ClusterChanges: SwarmPart {
     func stop() { volatileTopic?.stopSending() }
 
     func isDone() -> Bool {
-        voters?.finish() != false && operations.isIdle && admin.isIdle && volatileTopic?.isIdle != false
+        voters?.finish() != false && operations.isIdle && admin.isIdle
+            && volatileTopic?.isIdle != false
     }
 
     var usedFeatures: [Feature] {

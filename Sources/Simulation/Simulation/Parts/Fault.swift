@@ -7,6 +7,8 @@ enum Fault: String, CaseIterable, Sendable {
     case longAbsence
     /// The ISR members of a partition fail one by one, and the last member returns last.
     case lastReplicaFailure
+    /// All brokers stop one after another, cleanly or not, and then start in another order.
+    case rollingOutage
     case electionStorm
     /// A follower or a request fails while the follower joins the ISR.
     case isrExpansionFailure
@@ -20,16 +22,29 @@ enum Fault: String, CaseIterable, Sendable {
     case diskStall, slowDisk, fullDisk, failedSync, ignoredSync, diskReplacement, directoryFailure
     /// A bit of a segment flips, or a segment is deleted or shortened.
     case segmentDamage
-    /// A bit flips in the base offset of a batch, which the batch's checksum does not cover.
-    case baseOffsetDamage
-    /// A bit of a transaction index flips while its broker is down.
+    /// A bit flips in the base offset or the leader epoch of a batch. The batch's checksum covers neither field.
+    case batchHeaderDamage
+    /// A bit of a log's manifest flips, or the manifest is shortened, while the broker is down.
+    case manifestDamage
+    /// A bit of a journal flips, or the journal is shortened, while the broker is down.
+    case journalDamage
+    /// The newest segments of a log are removed while the broker is down.
+    case logEndLoss
+    /// Bits of a broker's transaction indexes flip while the broker is down.
     case transactionIndexDamage
     case checkpointFailure, descriptorShortage
     /// One broker's disk or link is so slow, and for so long, that the cluster must work around it.
     case slowBroker
 
+    /// The faults that are in effect last until the health model must have reported their outage.
+    case lastingOutage
+
     // Tiered storage and backup.
     case storeErrors, storeOutage, damagedObjects, lostDerivedFiles, uncleanElection, backupCrash
+    /// A new, empty cluster attaches the topics of a copy of the bucket.
+    case bucketAttachment
+    /// The topic `__remote_log_metadata` is lost, and an operator rebuilds it from the bucket.
+    case remoteIndexLoss
     /// All nodes return to volume snapshots while a backup runs.
     case clusterRestore
 
@@ -60,11 +75,12 @@ enum Fault: String, CaseIterable, Sendable {
             .halfOpenConnections, .delayedConnection, .diskStall, .slowDisk, .fullDisk, .failedSync,
             .ignoredSync, .diskReplacement, .directoryFailure, .segmentDamage, .descriptorShortage,
             .storeErrors, .storeOutage, .damagedObjects, .lostDerivedFiles, .backupCrash,
-            .baseOffsetDamage, .transactionIndexDamage:
+            .batchHeaderDamage, .transactionIndexDamage, .manifestDamage, .journalDamage,
+            .logEndLoss, .rollingOutage, .lastingOutage, .bucketAttachment:
             .random
         case .powerLossAfterTruncation, .isrExpansionFailure, .checkpointFailure: .triggered
         case .slowBroker, .uncleanElection, .restoredBroker, .restoredController, .duplicateBroker,
-            .quorumRecovery:
+            .quorumRecovery, .remoteIndexLoss:
             .episode
         case .clusterRestore, .outdatedQuorumRecovery: .last
         }
@@ -76,14 +92,15 @@ enum Fault: String, CaseIterable, Sendable {
             .storeErrors: [.tiering, .backup], .storeOutage: [.tiering],
             .damagedObjects: [.tiering], .lostDerivedFiles: [.tiering],
             .uncleanElection: [.tiering], .backupCrash: [.backup], .clusterRestore: [.backup],
-            .transactionIndexDamage: [.transactions],
+            .transactionIndexDamage: [.transactions], .journalDamage: [.journal],
+            .bucketAttachment: [.tiering], .remoteIndexLoss: [.tiering],
         ]
         return table[self] ?? []
     }
 
     /// The faults that destroy records of a replica. These faults need a second copy of every acknowledged record.
     private static let replicaLosses: Set<Fault> = [
-        .diskReplacement, .restoredBroker, .uncleanElection,
+        .diskReplacement, .restoredBroker, .uncleanElection, .logEndLoss,
     ]
 
     /// Returns true if Martlet's guarantees do not cover this fault in a cluster that uses `feature`.
@@ -96,12 +113,15 @@ enum Fault: String, CaseIterable, Sendable {
     func conflicts(with other: Fault) -> Bool { excludes(other) || other.excludes(self) }
 
     private func excludes(_ other: Fault) -> Bool {
-        let losses = Self.replicaLosses.union([.segmentDamage, .baseOffsetDamage])
+        let losses = Self.replicaLosses.union([
+            .segmentDamage, .batchHeaderDamage, .manifestDamage, .journalDamage,
+        ])
         // Episodes cut the power, and a disk that ignores fsync would then lose acknowledged records.
         let isScripted = other.timing == .episode || other.timing == .last
         return losses.contains(self) && losses.contains(other)
             || self == .ignoredSync && (isScripted || Self.replicaLosses.contains(other))
             || self == .restoredController && other == .diskReplacement
+            || self == .remoteIndexLoss && other == .uncleanElection
             || timing == .last && other.timing == .last
     }
 }

@@ -6,10 +6,12 @@ extension FaultInjector: SwarmPart {
     func heal() { healAllFaults() }
 
     func inject(_ fault: Fault) -> Bool {
+        if let hasEffect = injectIntoFile(fault) { return hasEffect }
         let node = cluster.pick(cluster.nodes)
         if let hasEffect = injectIntoDisk(fault, of: node) { return hasEffect }
         if injectIntoNetwork(fault, around: node) { return true }
         if fault == .longAbsence { return beginAbsence(of: cluster.pick(cluster.brokers)) }
+        if fault == .rollingOutage { return beginRollingOutage() }
         guard node.isRunning, !node.isPaused else { return false }
         let actions: [Fault: () -> Void] = [
             .kill: node.kill, .pause: node.pause,
@@ -32,13 +34,8 @@ extension FaultInjector: SwarmPart {
             replaceDisk(of: node)
             return replaced != nil
         }
-        // The repair of a segment cannot yet identify two adjacent batches that both have a wrong base offset.
-        if fault == .baseOffsetDamage, injectedFaults.contains(fault) { return false }
-        if fault == .segmentDamage || fault == .baseOffsetDamage {
-            let damaged = bitFlipNode.map { cluster[Int($0.rawValue)] }
-            return flipBit(
-                on: damaged ?? cluster.pick(cluster.brokers),
-                inBaseOffset: fault == .baseOffsetDamage)
+        if fault == .segmentDamage || fault == .batchHeaderDamage {
+            return damageSegments(inHeaders: fault == .batchHeaderDamage)
         }
         let actions: [Fault: (SimulatedNode) -> Void] = [
             .directoryFailure: failDirectory, .descriptorShortage: changeDescriptorSupply,
@@ -47,6 +44,16 @@ extension FaultInjector: SwarmPart {
             action(node)
             return true
         }
+    }
+
+    /// Damages several batches of one broker. The first damage of a run affects a leader, because consumers and
+    /// followers read from the leader. Returns false if the broker has no batch that may be damaged.
+    private func damageSegments(inHeaders: Bool) -> Bool {
+        let leader = cluster.checker.leadership(of: cluster.pick(durablePartitions))?.node
+        guard let id = bitFlipNode ?? leader else { return false }
+        return (0..<cluster.randomInt(1...4)).map { _ in
+            flipBit(on: cluster[Int(id.rawValue)], inHeader: inHeaders)
+        }.contains(true)
     }
 
     private func injectIntoNetwork(_ fault: Fault, around node: SimulatedNode) -> Bool {
@@ -72,6 +79,34 @@ extension FaultInjector: SwarmPart {
         node.absentUntil = cluster.time.now + .milliseconds(cluster.randomInt(3_500...5_000))
         cluster.timeline.add("node \(node.id.rawValue) stays down for a long time")
         return true
+    }
+
+    /// Stops all brokers in a random order, and starts them in another random order. The first broker that returns may
+    /// be eligible to lead, although it has missed changes that the brokers which stopped later have acknowledged.
+    private func beginRollingOutage() -> Bool {
+        guard !isBrokerAbsent else { return false }
+        cluster.timeline.add("all brokers stop one after another")
+        var delay = Duration.zero
+        for node in cluster.shuffled(cluster.brokers) {
+            cluster.time.schedule(after: delay) { [weak self] in self?.stop(node) }
+            delay += .milliseconds(cluster.randomInt(200...800))
+        }
+        for node in cluster.shuffled(cluster.brokers) {
+            node.absentUntil = cluster.time.now + delay
+            cluster.time.schedule(after: delay) { node.start() }
+            delay += .milliseconds(cluster.randomInt(0...400))
+        }
+        return true
+    }
+
+    /// Stops a node by a controlled shutdown, by kill -9 or by a power loss.
+    private func stop(_ node: SimulatedNode) {
+        guard !isOver else { return }
+        switch cluster.randomInt(0...3) {
+        case 0: node.kill()
+        case 1: losePower(node)
+        default: shutDown(node)
+        }
     }
 
     var isBrokerAbsent: Bool { cluster.nodes.contains { cluster.time.now < $0.absentUntil } }

@@ -14,8 +14,8 @@ internal import SimulatedIO
 final class FaultInjector {
     let cluster: SimulatedCluster
     var faultCount = 0
-    /// The node whose disk was replaced. No other disk may be replaced.
-    private(set) var replaced: BrokerID?
+    /// The node whose disk was replaced or has lost the end of a log. No other node may lose records.
+    var replaced: BrokerID?
     private var nodesIgnoringFsync: Set<BrokerID> = []
     /// Nodes whose disks were full, failed or stalled. They need a restart to bring offline directories back.
     private(set) var nodesNeedingRestart: Set<BrokerID> = []
@@ -36,6 +36,8 @@ final class FaultInjector {
     private let corruptiblePartitions: [TopicPartition]
     /// Partitions with a durability guarantee.
     let durablePartitions: [TopicPartition]
+    /// The partitions of all workloads of a swarm run.
+    var allPartitions: [TopicPartition] = []
 
     /// The optional faults that are enabled in this run.
     private let faults: Set<Fault>
@@ -224,22 +226,24 @@ final class FaultInjector {
     /// Flips one bit in a batch that all other replicas have, or occasionally removes the batch with its segment.
     /// Returns false if the node has no such batch.
     @discardableResult
-    func flipBit(on node: SimulatedNode, inBaseOffset: Bool = false) -> Bool {
+    func flipBit(on node: SimulatedNode, inHeader: Bool = false) -> Bool {
         guard node.role.isBroker, replaced == nil, bitFlipNode == nil || bitFlipNode == node.id
         else { return false }
         let topicPartition = corruptiblePartitions[
             cluster.randomInt(0...corruptiblePartitions.count - 1)]
         var batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
-        if inBaseOffset {
+        if inHeader {
             // If the flip moved a batch above the committed end, the checker would treat it as a newly committed batch.
             let limit = cluster.checker.committedEnd(of: topicPartition) - 8
             batches.removeAll { $0.offsets.upperBound > limit }
         }
         guard !batches.isEmpty else { return false }
         let batch = batches[cluster.randomInt(0...batches.count - 1)]
-        // Byte 7 is the lowest byte of the base offset.
+        // Bytes 7 and 15 are the lowest bytes of the base offset and of the leader epoch.
         let byte =
-            inBaseOffset ? 7 : cluster.randomInt(Self.firstCorruptibleByte...batch.bytes.count - 1)
+            inHeader
+            ? cluster.pick([7, 7, 15])
+            : cluster.randomInt(Self.firstCorruptibleByte...batch.bytes.count - 1)
         bitFlipNode = node.id
         cluster.checker.recordCorruption(of: topicPartition, on: node.id)
         // The manifest may not list the newest sealed segment durably yet, so only older segments are removed.
@@ -252,7 +256,7 @@ final class FaultInjector {
             "disk of node \(node.id.rawValue) flips a bit of \(topicPartition) at "
                 + "\(batch.offsets.lowerBound.rawValue), byte \(byte) of the batch")
         node.disk.flipBit(
-            cluster.randomInt(0...(inBaseOffset ? 2 : 7)), ofByte: batch.bytes.lowerBound + byte,
+            cluster.randomInt(0...(inHeader ? 2 : 7)), ofByte: batch.bytes.lowerBound + byte,
             in: batch.path)
         onBitFlip(topicPartition)
         return true

@@ -47,7 +47,7 @@ final class OperatorMistakes: SwarmPart {
             cluster.wait(200...600)
         }
         let others = brokers.filter { $0 !== restored && !cluster.isChosen(oneIn: 5) }
-        for broker in shuffled(others + [restored]) {
+        for broker in cluster.shuffled(others + [restored]) {
             stop(broker)
             cluster.wait(cluster.isChosen(oneIn: 2) ? 0...5 : 0...800)
         }
@@ -56,7 +56,7 @@ final class OperatorMistakes: SwarmPart {
         cluster.wait(0...4_000)
         if cluster.isChosen(oneIn: 4) { restartController() }
         if cluster.isChosen(oneIn: 4) { restart(restored) }
-        for broker in shuffled(others) {
+        for broker in cluster.shuffled(others) {
             cluster.wait(0...1_500)
             broker.start()
         }
@@ -166,10 +166,5 @@ final class OperatorMistakes: SwarmPart {
 
     private func expect(_ holds: Bool, _ otherwise: String) {
         if !holds, !cluster.time.isHalted { cluster.checker.report(.clusterRecovers, otherwise) }
-    }
-
-    private func shuffled(_ nodes: [SimulatedNode]) -> [SimulatedNode] {
-        var left = nodes
-        return nodes.map { _ in left.remove(at: cluster.randomInt(0...left.count - 1)) }
     }
 }

@@ -130,7 +130,8 @@ final class RecordWorkloads: SwarmPart {
             ),
             (.deleteRecords, hasDeletedRecords),
         ]
-        let settings = [Feature.minISROne, .followerFetching, .largeRecords].filter(selection.has)
+        let settings = [Feature.minISROne, .followerFetching, .largeRecords, .journal].filter(
+            selection.has)
         return effects.filter(\.1).map(\.0) + (messages.history.readCount > 0 ? settings : [])
     }
 }

@@ -54,6 +54,11 @@ extension SimulatedCluster {
         elements[randomInt(0...elements.count - 1)]
     }
 
+    func shuffled<Element>(_ elements: [Element]) -> [Element] {
+        var remaining = elements
+        return elements.map { _ in remaining.remove(at: randomInt(0...remaining.count - 1)) }
+    }
+
     func isChosen(oneIn count: Int) -> Bool { randomInt(1...count) == 1 }
 
     /// Advances time by a random number of milliseconds.

@@ -15,20 +15,21 @@ struct SwarmSelection: Equatable, Sendable {
 
         static let all = Preset(optionalFeatures: Feature.allCases, optionalFaults: Fault.allCases)
         static let transactions = Preset(
-            features: [.transactions], faults: [.kill, .powerLoss, .pause, .isolation, .leaderMove])
+            features: [.transactions], optionalFeatures: [.journal],
+            faults: [.kill, .powerLoss, .pause, .isolation, .leaderMove])
         static let restores = Preset(
-            optionalFeatures: [.undelete, .directoryMoves],
+            optionalFeatures: [.undelete, .directoryMoves, .journal],
             faults: [.restoredBroker, .restoredController, .duplicateBroker],
             optionalFaults: [.kill, .clusterPowerLoss])
         static let tiered = Preset(
             features: [.tiering, .reassignment, .directoryMoves, .deleteRecords],
-            optionalFeatures: [.undelete],
+            optionalFeatures: [.undelete, .journal],
             faults: [
                 .kill, .powerLoss, .powerLossDuringWrite, .pause, .isolation, .leaderMove,
                 .lostDerivedFiles, .storeErrors, .storeOutage, .damagedObjects,
-            ], optionalFaults: [.uncleanElection])
+            ], optionalFaults: [.uncleanElection, .bucketAttachment, .remoteIndexLoss])
         static let backup = Preset(
-            features: [.backup],
+            features: [.backup], optionalFeatures: [.journal],
             faults: [.kill, .isolation, .slowDisk, .storeErrors, .backupCrash],
             optionalFaults: [.clusterRestore])
     }
@@ -39,7 +40,10 @@ struct SwarmSelection: Equatable, Sendable {
     init(seed: UInt64, _ preset: Preset = .all) {
         let features =
             preset.features
-            + preset.optionalFeatures.filter { Self.number($0.rawValue, seed).isMultiple(of: 3) }
+            + preset.optionalFeatures.filter { feature in
+                // The journal is enabled by default, so most seeds have it.
+                Self.number(feature.rawValue, seed) % 12 < (feature == .journal ? 9 : 4)
+            }
         var faults = preset.faults
         let candidates = preset.optionalFaults.map { ($0, Self.number($0.rawValue, seed)) }
         for (fault, number) in candidates.sorted(by: { $0.1 < $1.1 }) {
@@ -57,13 +61,17 @@ struct SwarmSelection: Equatable, Sendable {
 
     func has(_ feature: Feature) -> Bool { features.contains(feature) }
 
+    /// Returns true if the run has no other feature than `feature` and the journal.
+    func hasOnly(_ feature: Feature) -> Bool { features.filter { $0 != .journal } == [feature] }
+
     func has(_ fault: Fault) -> Bool { faults.contains(fault) }
 
     /// Returns `n` if a seed selects the fault with a probability of 1 in `n`.
     private static func rarity(of fault: Fault) -> UInt64 {
         // The bugs that involve an absent replica need several features as well, so these two faults are frequent.
-        if fault == .longAbsence || fault == .lastReplicaFailure { return 2 }
+        if fault == .longAbsence || fault == .rollingOutage { return 2 }
         if fault == .slowBroker { return 30 }
+        if fault == .lastingOutage || fault == .journalDamage { return 8 }
         // An episode takes several times as long as the other faults.
         let isLong = fault.timing == .episode || fault.timing == .last
         if !fault.prerequisites.isEmpty { return isLong ? 3 : 2 }

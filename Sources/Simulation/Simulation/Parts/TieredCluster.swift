@@ -83,19 +83,9 @@ final class TieredCluster {
         invariants.remoteOffsets(of: partition).upperBound
     }
 
-    /// Returns the paths of a replica's files, without the files that the node has set aside.
-    func paths(of partition: TopicPartition, on node: SimulatedNode, endingIn suffix: String)
-        -> [String]
-    {
-        let directories = node.directories.map { "\($0)/\(partition)/" }
-        return node.disk.paths.filter {
-            $0.hasSuffix(suffix) && directories.contains(where: $0.hasPrefix)
-        }
-    }
-
     /// Returns the number of a replica's local segments that have records.
     func segmentCount(of partition: TopicPartition, on node: SimulatedNode) -> Int {
-        paths(of: partition, on: node, endingIn: ".log")
+        node.paths(of: partition, endingIn: ".log")
             .filter { node.disk.bytes(of: $0)?.isEmpty == false }.count
     }
 

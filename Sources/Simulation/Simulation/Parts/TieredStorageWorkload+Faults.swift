@@ -13,7 +13,11 @@ extension TieredStorageWorkload {
     }
 
     func inject(_ fault: Fault) -> Bool {
+        if fault == .bucketAttachment { return attachBucket() }
         let actions: [Fault: () -> Void] = [
+            .remoteIndexLoss: { [self] in
+                tiered.loseAndRepairIndex(of: workloads.flatMap(\.partitions), using: events.admin)
+            },
             .storeErrors: degradeStore, .damagedObjects: damageObjects,
             .lostDerivedFiles: loseDerivedFiles, .uncleanElection: electUncleanly,
             .storeOutage: { [self] in
@@ -21,6 +25,31 @@ extension TieredStorageWorkload {
             },
         ]
         return actions[fault]?() != nil
+    }
+
+    /// Attaches a copy of the bucket to a new cluster, once per run. Returns false if the bucket is not suitable now.
+    private func attachBucket() -> Bool {
+        guard attachedPayments == nil, damagedObjects.isEmpty,
+            !invariants.remoteOffsets(of: orders.partitions[0]).isEmpty
+        else { return false }
+        let records = BucketAttachment(of: tiered).attachAndRead(workloads)
+        attachedPayments = Set(records[payments.partitions[0], default: []].map(\.text))
+        for workload in [orders, events] {
+            for partition in workload.partitions where !cluster.time.isHalted {
+                let (read, remote) = (
+                    records[partition] ?? [], invariants.remoteOffsets(of: partition)
+                )
+                for (offset, text) in read {
+                    workload.history.recordReread(text, at: offset, of: partition)
+                }
+                guard Int64(read.count) != remote.upperBound - remote.lowerBound else { continue }
+                cluster.checker.report(
+                    .attachedTopicsAreComplete,
+                    "\(partition): the attached cluster has served \(read.count) records at the offsets \(remote)"
+                )
+            }
+        }
+        return true
     }
 
     /// Makes the store slow and unreliable. A failed upload can leave some of its objects in the bucket (Redpanda issue
@@ -79,7 +108,7 @@ extension TieredStorageWorkload {
         )
         node.kill()
         let suffix = cluster.pick(["/leader-epoch-checkpoint", ".snapshot"])
-        for path in tiered.paths(of: partition, on: node, endingIn: suffix) {
+        for path in node.paths(of: partition, endingIn: suffix) {
             node.disk.remove(path)
         }
         node.start()

@@ -19,11 +19,13 @@ final class TieredStorageWorkload: SwarmPart {
     /// A topic with `retention.bytes`.
     let events: Workload
     /// A topic with transactions.
-    private let payments: Workload
+    let payments: Workload
     private var producers: [SimulatedTransactionalProducer] = []
     private var readers: [Identifier: SimulatedConsumer] = [:]
     /// The objects that are currently corrupt, with their original contents.
     var damagedObjects: [(key: String, content: SharedBytes)] = []
+    /// The transactional records that a consumer has received from an attached cluster, or nil before the attachment.
+    var attachedPayments: Set<String>?
 
     init(on cluster: SimulatedCluster, _ selection: SwarmSelection) {
         self.selection = selection
@@ -155,6 +157,12 @@ final class TieredStorageWorkload: SwarmPart {
         else { return false }
         cluster.time.advance(.seconds(1))
         transactions.verify()
+        let visible = committed.records.values.joined().map(\.text)
+        if let aborted = attachedPayments?.subtracting(visible).min() {
+            cluster.checker.report(
+                .attachedTopicsAreComplete,
+                "the attached cluster has served the aborted record \(aborted)")
+        }
         for (workload, reader) in plain { tiered.verify(workload, against: reader) }
         for reader in [committed] + plain.map(\.reader) { reader.close() }
         return !cluster.time.isHalted

@@ -19,7 +19,7 @@ final class TransactionWorkload: SwarmPart {
 
     init(on cluster: SimulatedCluster, _ selection: SwarmSelection) {
         self.cluster = cluster
-        producerCount = selection.features == [.transactions] ? 4 : 2
+        producerCount = selection.hasOnly(.transactions) ? 4 : 2
         history = TransactionHistory { [checker = cluster.checker] in checker.report($0, $1) }
         workload = Workload(
             on: cluster, topic: "transfers", partitionCount: 2,
@@ -67,25 +67,22 @@ final class TransactionWorkload: SwarmPart {
         cluster.time.schedule(after: .milliseconds(cluster.pick([0, 500]))) { former.crash() }
     }
 
-    /// Restarts a broker after a bit of one of its transaction indexes has flipped.
+    /// Restarts a broker after one bit of each of its transaction indexes has flipped. Many single flips are harmless.
     func inject(_ fault: Fault) -> Bool {
         guard fault == .transactionIndexDamage else { return false }
         let node = cluster.pick(cluster.brokers)
-        let indexes = node.disk.paths.filter { $0.hasSuffix(".txnindex") }.compactMap { path in
-            node.disk.durableBytes(of: path).map { (path: path, size: $0.count) }
-        }.filter {
-            $0.size > 0
-                && $0.path.split(separator: "/").dropLast().last?.hasPrefix(workload.topic.text)
-                    == true
-        }
+        let indexes = workload.partitions.flatMap { node.paths(of: $0, endingIn: ".txnindex") }
+            .map { (path: $0, size: node.disk.durableBytes(of: $0)?.count ?? 0) }
+            .filter { $0.size > 0 }
         guard !indexes.isEmpty else { return false }
-        let index = cluster.pick(indexes)
         node.kill()
-        cluster.timeline.add("disk of node \(node.id.rawValue) flips a bit of \(index.path)")
-        let hasFlipped = node.disk.flipBit(
-            cluster.randomInt(0...7), ofByte: cluster.randomInt(0...index.size - 1), in: index.path)
+        for (path, size) in indexes {
+            cluster.timeline.add("disk of node \(node.id.rawValue) flips a bit of \(path)")
+            node.disk.flipBit(
+                cluster.randomInt(0...7), ofByte: cluster.randomInt(0...size - 1), in: path)
+        }
         node.start()
-        return hasFlipped
+        return true
     }
 
     func stop() { for producer in producers { producer.finish() } }

@@ -28,7 +28,7 @@ final class SwarmScenario {
             of: cluster, durablePartitions: messages.partitions,
             corruptiblePartitions: messages.partitions, faults: Set(selection.faults))
         oracle = HealthOracle(watching: [messages], on: cluster)
-        injector.onBitFlip = { _ in if cluster.isChosen(oneIn: 2) { messages.readAgain() } }
+        injector.onBitFlip = { _ in if !cluster.isChosen(oneIn: 4) { messages.readAgain() } }
         var parts: [any SwarmPart] = [injector, records]
         if selection.has(.transactions) {
             parts.append(TransactionWorkload(on: cluster, selection))
@@ -39,7 +39,8 @@ final class SwarmScenario {
             on: cluster, selection, guarded: messages,
             partitions: parts.flatMap(\.workloads).flatMap(\.partitions))
         injector.coordinate(with: changes.voters)
-        parts += [changes, OperatorMistakes(on: cluster)]
+        injector.allPartitions = parts.flatMap(\.workloads).flatMap(\.partitions)
+        parts += [changes, OperatorMistakes(on: cluster), oracle]
         if selection.has(.quorumRecovery) || selection.has(.outdatedQuorumRecovery) {
             let watched = records.workloads.filter { !$0.isCompacted }
             parts.append(QuorumRecoveries(on: cluster, watching: watched, voters: changes.voters))
@@ -214,6 +215,10 @@ extension ClusterSpec {
             settings += TieredCluster.brokerSettings
             settings.append("follower.fetch.last.tiered.offset.enable=\(random.nextInt(4) == 0)")
         }
+        let journalSizes = SimulatedCluster.journalSizes.filter {
+            ($0 > 0) == selection.has(.journal)
+        }
+        settings.append("log.journal.bytes=\(journalSizes[random.nextInt(journalSizes.count)])")
         // These settings make everything that normally takes hours happen within seconds.
         settings += [
             "metadata.log.max.record.bytes.between.snapshots=\(4_096 << random.nextInt(4))",
@@ -227,7 +232,7 @@ extension ClusterSpec {
             "auto.create.topics.enable=false",
             "min.insync.replicas=\(selection.has(.minISROne) ? 1 : 2)",
         ]
-        if selection.has(.segmentDamage) || selection.has(.baseOffsetDamage) {
+        if selection.has(.segmentDamage) || selection.has(.batchHeaderDamage) {
             settings.append("log.scrub.interval.ms=2000")
         }
     }

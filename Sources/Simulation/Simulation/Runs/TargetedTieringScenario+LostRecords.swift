@@ -1,12 +1,8 @@
 internal import Bytes
-internal import ClientRuntime
-internal import Compression
 internal import Model
 internal import Ports
 internal import Records
 internal import SimulatedIO
-internal import Wire
-internal import WireMessages
 
 /// The sequences in which incomplete or late metadata could make a leader delete the only copy of some records, or
 /// expose aborted records.
@@ -19,14 +15,14 @@ extension TargetedTieringScenario {
             return require(false, .clusterRecovers, "the metadata topic has no records")
         }
         let (records, deletedKey) = (values(of: source), cluster.checker.key(of: source))
-        restartWithEmptyMetadataTopic()
+        tiered.restartWithEmptyMetadataTopic(using: workload.admin)
         cluster.waitUntil("the metadata topic is recreated") {
             cluster.checker.key(of: source) != deletedKey && !tiered.inSync(source).isEmpty
         }
-        produce(records.dropLast(), to: source)
+        tiered.produce(records.dropLast(), to: source, using: workload.admin)
         // A leader deletes an unfinished copy after ten task intervals.
         advance(milliseconds: 5_000...6_000)
-        produce(records.suffix(1), to: source)
+        tiered.produce(records.suffix(1), to: source, using: workload.admin)
         verifyRecords()
     }
 
@@ -157,7 +153,7 @@ extension TargetedTieringScenario {
     private func values(of partition: TopicPartition) -> [SharedBytes] {
         guard let leader = tiered.inSync(partition).last else { return [] }
         var values: [SharedBytes] = []
-        for path in tiered.paths(of: partition, on: leader, endingIn: ".log").sorted() {
+        for path in leader.paths(of: partition, endingIn: ".log").sorted() {
             var batches = RecordBatchSequence(leader.disk.bytes(of: path) ?? .empty)
             do throws(RecordBatchError) {
                 while let batch = try batches.next() {
@@ -169,30 +165,5 @@ extension TargetedTieringScenario {
             }
         }
         return values
-    }
-
-    /// Appends `values` to a partition in one batch, and waits for the acknowledgement.
-    private func produce(_ values: ArraySlice<SharedBytes>, to partition: TopicPartition) {
-        guard let leader = tiered.inSync(partition).last,
-            let key = cluster.checker.key(of: partition)
-        else { return require(false, .clusterRecovers, "\(partition) has no leader") }
-        var batch = RecordBatchBuilder()
-        for value in values {
-            batch.append(timestamp: cluster.time.wallTime, key: nil, value: value)
-        }
-        var data = ProduceRequest.PartitionProduceData(index: key.partition)
-        do throws(CompressionError) {
-            data.records = try batch.finish()
-        } catch {
-            preconditionFailure("cannot build an uncompressed batch: \(error)")
-        }
-        var topic = ProduceRequest.TopicProduceData(
-            topicID: key.topicID.uuid, partitionData: [data])
-        topic.name = partition.topic
-        let request = ProduceRequest(acks: -1, timeoutMs: 5_000, topicData: [topic])
-        workload.admin.perform("restore \(partition)", request, to: .node(leader.id)) {
-            $0.responses.first?.partitionResponses.first?.errorCode ?? .unknownServerError
-        }
-        cluster.waitUntil("the records are restored") { workload.admin.isIdle }
     }
 }

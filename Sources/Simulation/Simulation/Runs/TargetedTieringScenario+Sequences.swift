@@ -95,7 +95,7 @@ extension TargetedTieringScenario {
         startProducer(every: .milliseconds(10))
         advance(milliseconds: 400...600)
         stopProducers()
-        let bases = inSync.flatMap { tiered.paths(of: partition, on: $0, endingIn: ".log") }
+        let bases = inSync.flatMap { $0.paths(of: partition, endingIn: ".log") }
             .compactMap { Int64($0.dropLast(".log".count).suffix(20)) }
         let inside = (base.rawValue..<committedEnd.rawValue).first { !bases.contains($0) }
         guard let inside else {
@@ -151,7 +151,7 @@ extension TargetedTieringScenario {
     func deleteMetadataTopic() {
         waitUntilAllIsRemote()
         let lostEnd = committedEnd
-        restartWithEmptyMetadataTopic()
+        tiered.restartWithEmptyMetadataTopic(using: workload.admin)
         let uploadCount = tiered.invariants.uploadCount
         let reader = tiered.readFromStart(workload)
         startProducer()
@@ -164,16 +164,6 @@ extension TargetedTieringScenario {
         reader.close()
         deleteRecords(below: lostEnd)
         verifyRecords()
-    }
-
-    /// Deletes the metadata topic and restarts all brokers, which then create the topic again.
-    func restartWithEmptyMetadataTopic() {
-        let admin = workload.admin
-        admin.configure(.remoteLogMetadataTopic, "deletion.protection.enable", "false")
-        cluster.waitUntil("the protection is disabled") { admin.isIdle }
-        admin.deleteTopic(.remoteLogMetadataTopic)
-        cluster.waitUntil("the metadata topic is deleted") { admin.isIdle }
-        restartBrokers { _ in }
     }
 
     /// Kills all brokers, calls `change` for each broker, and waits until the brokers have restarted and recovered.
@@ -294,7 +284,7 @@ extension TargetedTieringScenario {
         advance(milliseconds: 1_000...1_500)
         restartBrokers { node in
             for suffix in [".snapshot", ".txnindex"] {
-                for path in tiered.paths(of: partition, on: node, endingIn: suffix) {
+                for path in node.paths(of: partition, endingIn: suffix) {
                     node.disk.remove(path)
                 }
             }

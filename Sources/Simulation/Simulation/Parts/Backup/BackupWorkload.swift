@@ -44,7 +44,7 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
         admin = SimulatedAdmin(on: cluster.makeClient(), timeline: cluster.timeline)
         store = SimulatedObjectStore(time: cluster.time, seed: ~cluster.seed)
         restoreDisk = SimulatedDisk(time: cluster.time, seed: cluster.seed)
-        slowdown = selection.features == [.backup] ? 1 : 5
+        slowdown = selection.hasOnly(.backup) ? 1 : 5
         bank = BankApplication(in: cluster, pauseMax: 400 * slowdown)
         codec = ObjectCodec(key: cluster.seed % 2 == 0 ? SharedBytes(Array(1...32)) : nil)
         backupHost = cluster.makeClient()

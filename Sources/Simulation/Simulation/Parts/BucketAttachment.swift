@@ -1,0 +1,119 @@
+internal import Bytes
+internal import ClientRuntime
+internal import Model
+internal import RemoteLogMetadata
+internal import SimulatedIO
+
+/// The check that a new, empty cluster can attach the bucket of a cluster that is lost at any moment (decision 0372).
+///
+/// The new cluster has its own virtual time and a copy of the bucket, so the original cluster is not affected. This
+/// type sends the requests that `martlet tiered-storage attach` sends.
+final class BucketAttachment {
+    /// The first leader epoch of the attached topics. It exceeds every epoch of the original cluster.
+    private static let leaderEpoch = LeaderEpoch(100_000)
+
+    private let original: TieredCluster
+    private let cluster: SimulatedCluster
+    private let store: SimulatedObjectStore
+    private let admin: SimulatedAdmin
+
+    init(of original: TieredCluster) {
+        self.original = original
+        var plan = ClusterSpec.combined(3)
+        plan.settings = TieredCluster.brokerSettings
+        cluster = SimulatedCluster(seed: UInt64(original.cluster.randomInt(0...Int.max)), plan)
+        cluster.beginRun(recordsTimeline: original.cluster.timeline.isRecording)
+        // The other invariants assume that the checker has observed every record since the start of the log.
+        cluster.checker.checkOnly([
+            .attachedTopicsAreComplete, .foreignBucketsAreUntouched, .damageIsNotSent,
+            .clusterRecovers, .healthyNodesKeepRunning,
+        ])
+        store = original.store.copy(in: cluster.time)
+        for node in cluster.nodes { node.objectStore = store }
+        admin = SimulatedAdmin(on: cluster.makeClient(), timeline: cluster.timeline)
+    }
+
+    deinit { cluster.end() }
+
+    /// Attaches the topics, and reads them with `read_committed`. Reports violations to the original cluster's checker.
+    ///
+    /// - Returns: The consumed records at the offsets that the original cluster has only in the bucket.
+    func attachAndRead(_ workloads: [Workload]) -> [TopicPartition: [(
+        offset: Offset, text: String
+    )]] {
+        cluster.start()
+        let records = cluster.waitUntilHealthy() && attach(workloads) ? read(workloads) : [:]
+        guard let violation = cluster.checker.violations.first else { return records }
+        for line in cluster.timeline.last(.max) {
+            original.cluster.timeline.add("attached: \(line)")
+        }
+        original.cluster.checker.report(
+            violation.rule, "in the attached cluster: \(violation.cause)")
+        return [:]
+    }
+
+    private func attach(_ workloads: [Workload]) -> Bool {
+        let isReadOnly = cluster.isChosen(oneIn: 2)
+        var owner = BucketOwner(clusterID: SimulatedCluster.clusterID)
+        owner.token = "attached"
+        if isReadOnly {
+            admin.configureCluster(BucketOwner.readOnlyConfigName, "true")
+        } else {
+            admin.configureCluster(BucketOwner.tokensConfigName, "attached")
+        }
+        guard cluster.waitUntil("the ownership is configured", { admin.isIdle }) else {
+            return false
+        }
+        if isReadOnly {
+            store.onChange = { [checker = cluster.checker] key, _ in
+                checker.report(
+                    .foreignBucketsAreUntouched, "a read-only cluster has changed \(key)")
+            }
+        } else {
+            store[TieredStorageWorkload.ownerKey] = SharedBytes(utf8: owner.text)
+        }
+        for workload in workloads {
+            guard let key = original.cluster.checker.key(of: workload.partitions[0]) else {
+                return false
+            }
+            admin.createTopic(
+                workload.topic, partitionCount: workload.partitionCount,
+                settings: [("remote.storage.enable", "true"), ("retention.ms", "-1")],
+                attachment: (key.topicID, Self.leaderEpoch))
+        }
+        // A node or the store may fail while the leaders index the segments.
+        store.faults.failurePercent = cluster.pick([0, 15])
+        cluster.wait(0...600)
+        if cluster.isChosen(oneIn: 2) { cluster.pick(cluster.nodes).losePower() }
+        cluster.wait(0...600)
+        store.faults = SimulatedObjectStore.Faults()
+        cluster.healAllFaults()
+        return cluster.waitUntil("the topics are created") { admin.isIdle }
+    }
+
+    private func read(_ workloads: [Workload]) -> [TopicPartition: [(offset: Offset, text: String)]]
+    {
+        let (checker, invariants) = (cluster.checker, original.invariants)
+        var records: [TopicPartition: [(offset: Offset, text: String)]] = [:]
+        for workload in workloads {
+            let attached = Workload(
+                on: cluster, topic: workload.topic, partitionCount: workload.partitionCount)
+            let reader = attached.makeReader(isolation: .readCommitted)
+            reader.start()
+            cluster.expect(.attachedTopicsAreComplete, "a consumer of \(workload.topic) stalls") {
+                workload.partitions.allSatisfy {
+                    let remote = invariants.remoteOffsets(of: $0)
+                    return remote.isEmpty || checker.committedEnd(of: $0) >= remote.upperBound
+                } && reader.hasReachedCommittedEnd(checker)
+            }
+            reader.close()
+            for partition in workload.partitions {
+                let remote = invariants.remoteOffsets(of: partition)
+                records[partition] = reader.records[partition]?.filter {
+                    remote.contains($0.offset)
+                }
+            }
+        }
+        return records
+    }
+}
