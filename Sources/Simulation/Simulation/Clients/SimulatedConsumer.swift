@@ -37,14 +37,18 @@ public final class SimulatedConsumer: @unchecked Sendable {
         topicPartitions = (0..<partitionCount).map { TopicPartition(topic, $0) }
     }
 
-    public func start() {
+    public func start() { start(at: [:]) }
+
+    /// Starts to read. A partition that has no entry in `starts` is read from its earliest offset.
+    func start(at starts: [TopicPartition: StartPosition]) {
         host.run { [self] in
             var configuration = ConsumerConfiguration.fromBeginning
             configuration.rack = rack
             configuration.isolationLevel = isolation
             consumer = host.makeConsumer(configuration)
             consumer?.onRecords = { [unowned self] in take() }
-            consumer?.assign(topicPartitions.map { (partition: $0, start: .reset(.earliest)) })
+            consumer?.assign(
+                topicPartitions.map { (partition: $0, start: starts[$0] ?? .reset(.earliest)) })
         }
     }
 

@@ -99,7 +99,13 @@ final class BucketAttachment {
             let attached = Workload(
                 on: cluster, topic: workload.topic, partitionCount: workload.partitionCount)
             let reader = attached.makeReader(isolation: .readCommitted)
-            reader.start()
+            // Retention deletes segments in any order, so the bucket may have gaps below the log start offset.
+            var starts: [TopicPartition: StartPosition] = [:]
+            for partition in workload.partitions {
+                let remote = invariants.remoteOffsets(of: partition)
+                starts[partition] = remote.isEmpty ? .reset(.latest) : .offset(remote.lowerBound)
+            }
+            reader.start(at: starts)
             cluster.expect(.attachedTopicsAreComplete, "a consumer of \(workload.topic) stalls") {
                 workload.partitions.allSatisfy {
                     let remote = invariants.remoteOffsets(of: $0)
