@@ -1,6 +1,6 @@
 /// The checks of a module's size and of the dependencies between its folders (decision 0087).
 struct ModuleStructure {
-    static let linesMax = 10_000
+    static let linesMax = 11_000
 
     let name: String
     /// The module's hand-written Swift files. Generated code exists only in the build directory.

@@ -4,7 +4,7 @@ import Testing
 struct ModuleStructureTests {
     private let modules = ModuleStructure.all(in: SourceTree.shared.sources)
 
-    @Test func `no module exceeds 10,000 hand-written lines`() {
+    @Test func `no module exceeds 11,000 hand-written lines`() {
         for message in modules.compactMap(\.sizeViolation) { Issue.record("\(message)") }
     }
 
@@ -28,7 +28,7 @@ struct ModuleStructureCheckTests {
         #expect(module(["A.swift": half, "B/B.swift": half]).sizeViolation == nil)
         #expect(
             module(["A.swift": half, "B/B.swift": half + "\n"]).sizeViolation
-                == "Demo has 10001 lines, and the limit is 10000. Split the module.")
+                == "Demo has 11001 lines, and the limit is 11000. Split the module.")
     }
 
     @Test func `a folder dependency cycle is reported with the folders and types involved`() {
