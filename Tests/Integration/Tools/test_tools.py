@@ -706,6 +706,7 @@ WRONG = {
     "protobuf-console-consumer": ["--topic", "t", "--include", "u"],
     "json-schema-console-consumer": ["--topic", "t", "--include", "u"],
     "metadata-quorum": ["describe"],
+    "cluster-mirrors": ["--list", "--delete"],
     "features": ["raise"],
     "acls": ["--list", "--add"],
     "delegation-tokens": ["--create", "--describe"],

@@ -7,6 +7,7 @@ from support.cluster import ROOT
 TIERED_BROKER = os.path.join(ROOT, "Tests", "Integration", "support", "tiered-broker.properties")
 # The tools that connect to a cluster, each with its minimal arguments.
 CLUSTER_TOOLS = {
+    "cluster-mirrors": ["--list"],
     "topics": ["--list"],
     "configs": ["--describe", "--topic", "t"],
     "console-producer": ["--topic", "t"],
