@@ -13,7 +13,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// The execution of one command on the broker that has received it. The command first makes all checks, and then
-/// submits one atomic change, so a refused command changes nothing.
+/// submits one atomic change, so a rejected command changes nothing.
 final class MirrorCommand {
     typealias SourceFactory = (ClusterMirrorDefinition, Identifier) throws(MirrorError) ->
         MirrorSource
@@ -64,12 +64,12 @@ final class MirrorCommand {
         }
     }
 
-    /// Runs one step of the command, and refuses the command if the step throws.
+    /// Runs one step of the command, and rejects the command if the step throws.
     private func attempt(_ step: () throws(MirrorError) -> Void) {
-        do { try step() } catch { refuse(error) }
+        do { try step() } catch { reject(error) }
     }
 
-    private func refuse(_ error: MirrorError) {
+    private func reject(_ error: MirrorError) {
         result = ClusterMirrorResult(error.code, error.description.truncated(toBytes: 4_000))
         finish()
     }
@@ -108,7 +108,7 @@ final class MirrorCommand {
                     }
                     return
                 }
-                guard code == .none else { return refuse(MirrorError(outcome.message, code: code)) }
+                guard code == .none else { return reject(MirrorError(outcome.message, code: code)) }
                 result.revision = outcome.revision
                 if !command.isDryRun, let action = ClusterMirrorAction(rawValue: command.actionCode)
                 {
@@ -241,13 +241,13 @@ final class MirrorCommand {
             }
             client.unreadableTopics(among: names, in: topology) { [self] unreadable in
                 if let topic = unreadable.first {
-                    return refuse(
+                    return reject(
                         MirrorError(
                             "The source denies READ on topic \(topic). Grant that permission."))
                 }
                 client.configs(of: names) { [self] found in
                     if let problem = found.error?.description ?? found.value?.problem {
-                        return refuse(MirrorError(problem))
+                        return reject(MirrorError(problem))
                     }
                     start(
                         names.compactMap { name in
@@ -289,10 +289,10 @@ final class MirrorCommand {
                     )
                     return changePhases(by: .switchOver)
                 }
-                if let error { return refuse(MirrorError("The source is unavailable: \(error)")) }
+                if let error { return reject(MirrorError("The source is unavailable: \(error)")) }
                 client.configs(of: names) { [self] found in
                     if let problem = found.error?.description ?? found.value?.problem {
-                        return refuse(MirrorError(problem))
+                        return reject(MirrorError(problem))
                     }
                     changePhases(by: .switchOver, fenced: found.value?.configs ?? [:])
                 }
@@ -300,7 +300,7 @@ final class MirrorCommand {
         }
     }
 
-    /// Refuses the command if a source topic has received records after its switch.
+    /// Rejects the command if a source topic has received records after its switch.
     private func verifySwitch() throws(MirrorError) {
         let planner = try planner()
         let topics = try planner.topics(selectedBy: command).filter { $0.state.phase == .stopped }
@@ -316,7 +316,7 @@ final class MirrorCommand {
             client.offsets(.latest, of: expected.map(\.0), in: topology, replicaID: .max) {
                 [self] ends in
                 if let failure = ends.failure {
-                    return refuse(
+                    return reject(
                         MirrorError(
                             "The topics are writable, but the source cannot be checked. \(failure)")
                     )
@@ -324,7 +324,7 @@ final class MirrorCommand {
                 if let (partition, end) = expected.first(where: {
                     ends.values[$0.0]?.rawValue != $0.1
                 }) {
-                    return refuse(
+                    return reject(
                         MirrorError(
                             "The topics are writable, but the source has records from offset \(end) on in \(partition) "
                                 + "that this cluster lacks. Stop the source's producers, and copy these records."

@@ -110,7 +110,7 @@ extension MirroredTopicState.PartitionCut {
 }
 
 extension ClusterMirrorResult {
-    /// Creates the result of a command that was refused.
+    /// Creates the result of a rejected command.
     public init(_ error: ErrorCode, _ message: String) {
         self.init(code: error.rawValue, message: message)
     }

@@ -99,7 +99,7 @@ package final class MirrorManager {
     package func execute(
         _ command: ClusterMirrorCommand, completion: @escaping (ClusterMirrorResult) -> Void
     ) {
-        // A cluster without mirrors answers the queries of monitoring tools without any further work.
+        // If the cluster has no mirror, the broker responds to monitoring tools without any further work.
         if command.actionCode == ClusterMirrorAction.describe.rawValue, command.mirrorName.isEmpty,
             context.image.clusterMirrorNames.isEmpty
         {

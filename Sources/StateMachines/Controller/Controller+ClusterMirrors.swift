@@ -13,7 +13,7 @@ extension Controller {
     /// The distance between the highest mirrored producer ID and the next ID that a failover assigns. The distance
     /// covers the IDs that the source has assigned to producers without copied records.
     static let failoverProducerIDMargin: Int64 = 1_000_000_000
-    /// The highest leader epoch that a change may request, which leaves room for later elections.
+    /// The highest leader epoch that a change may request, so that later elections cannot overflow the epoch.
     private static let mirroredEpochMax = Int32.max - 1_000_000
 
     /// Applies a change of a cluster mirror, and returns the mirror's new revision.

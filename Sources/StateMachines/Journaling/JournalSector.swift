@@ -9,7 +9,7 @@ internal import Bytes
 enum JournalSector {
     /// The size of a sector in bytes.
     static let size = 512
-    /// The number of bytes of a group that one sector holds.
+    /// The number of bytes of journal data in one disk sector, without the sector's checksum.
     static let payloadSize = size - 4
 
     /// Appends `bytes` to the sectors in `writer`, and leaves space for the checksum of each sector that becomes full.

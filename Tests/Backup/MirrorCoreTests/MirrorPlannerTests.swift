@@ -9,7 +9,7 @@ import Testing
 
 /// Tests of the planner together with the controller that applies its changes.
 struct MirrorPlannerTests {
-    private func refusal(_ body: () throws -> Void) -> String {
+    private func failure(_ body: () throws -> Void) -> String {
         do { try body() } catch { return (error as? ControllerError)?.message ?? "\(error)" }
         return ""
     }
@@ -56,7 +56,7 @@ struct MirrorPlannerTests {
         try fixture.submit(fixture.cut(at: 10))
         let late = try fixture.cut(at: 20)
         try fixture.run(.stop)
-        #expect(refusal { try fixture.submit(late) }.contains("Another change"))
+        #expect(failure { try fixture.submit(late) }.contains("Another change"))
         #expect(try fixture.topic().state.partitions[0].endOffset == 10)
     }
 
@@ -131,9 +131,9 @@ struct MirrorPlannerTests {
         throws
     {
         var fixture = try withLocalTopic()
-        #expect(refusal { try fixture.start(existingEnd: 1) }.contains("already has other data"))
+        #expect(failure { try fixture.start(existingEnd: 1) }.contains("already has other data"))
         let active = mirrorOfLocalTopic(fixture, phase: .paused)
-        #expect(refusal { try fixture.start(active) }.contains("cycle"))
+        #expect(failure { try fixture.start(active) }.contains("cycle"))
         try fixture.start()
         #expect(try fixture.topic().state.phase == .logTruncation)
     }
@@ -160,7 +160,7 @@ struct MirrorPlannerTests {
         try fixture.submit(
             fixture.planner().advance(fixture.progress(.init(sharedEndOffset: 38, isAligned: true)))
         )
-        #expect(refusal { try fixture.start(origin, existingEnd: 60) }.contains("newer data"))
+        #expect(failure { try fixture.start(origin, existingEnd: 60) }.contains("newer data"))
     }
 
     @Test
@@ -213,9 +213,9 @@ struct MirrorPlannerTests {
         var (topic, change) = (try fixture.topic(), try #require(try fixture.cut(at: 10)))
         topic.state.partitions[0].endOffset = -5
         change.topics[0].state = topic.state.encoded()
-        #expect(refusal { try fixture.submit(change) }.contains("is invalid"))
+        #expect(failure { try fixture.submit(change) }.contains("is invalid"))
         change.isDeletion = true
-        #expect(refusal { try fixture.submit(change) }.contains("cannot be deleted"))
+        #expect(failure { try fixture.submit(change) }.contains("cannot be deleted"))
         let growth = fixture.controller.createPartitions(
             [PartitionIncrease(topic: "orders", count: 2)], validateOnly: false)
         #expect(growth.records.isEmpty)

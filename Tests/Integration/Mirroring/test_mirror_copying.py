@@ -102,7 +102,7 @@ class Copying(MirrorTestCase):
         self.assertEqual(
             (mirror.topic("paused")["state"], raw_batches(self.destination.nodes[1], "paused")), ("PAUSED", {})
         )
-        self.assertIn("cannot be deleted", mirror.refused("--delete"))
+        self.assertIn("cannot be deleted", mirror.error_of("--delete"))
         mirror.tool("--resume", "--topics", "paused")
         self.wait_for_cut(mirror, "paused", [1])
 
@@ -167,7 +167,7 @@ class Copying(MirrorTestCase):
         self.assertIsNone(write(self.source, "moving", ["y" * 1000]))
         self.assertEqual([record[2][:1] for record in read(self.source, "moving")][-2:], [b"x", b"y"])
         self.assertIn("max.message.bytes=500000", self.configs(self.source, "moving"))
-        self.assertIn("newer data", back.refused("--start", "--topics", "moving"))
+        self.assertIn("newer data", back.error_of("--start", "--topics", "moving"))
 
     def test_a_switch_that_times_out_makes_the_source_writable_again(self):
         self.source.create_topic("blocked", 1, max_message_bytes=400000)
@@ -229,7 +229,7 @@ class Copying(MirrorTestCase):
             self.until("the writer", registry.is_writer)
             self.assertGreater(registry.register("c", third), ids[1])
 
-    def test_bad_input_is_refused_with_its_cause_and_changes_nothing(self):
+    def test_bad_input_is_rejected_with_its_cause_and_changes_nothing(self):
         for properties, cause in (
             ({"bootstrap_servers": self.destination.bootstrap}, "cannot mirror itself"),
             ({"bootstrap_servers": f"127.0.0.1:{PORT_BASE + 90}", "default_api_timeout_ms": 1000}, "is unavailable"),
@@ -238,28 +238,28 @@ class Copying(MirrorTestCase):
             ({"security_protocol": "SASL_PLAINTEXT"}, "sasl.jaas.config is missing"),
         ):
             bad = Mirror(self.source, self.destination, **properties)
-            self.assertIn(cause, bad.refused("--create", "--mirror-config", bad.file))
-            self.assertIn("does not exist", bad.refused("--describe"))
+            self.assertIn(cause, bad.error_of("--create", "--mirror-config", bad.file))
+            self.assertIn("does not exist", bad.error_of("--describe"))
 
         for topic in ("bad-cycle", "bad-fresh", "bad-occupied"):
             self.source.create_topic(topic, 1)
         self.destination.create_topic("bad-occupied", 1)
         write(self.destination, "bad-occupied", ["own"])
         mirror = self.mirror("bad-cycle")
-        self.assertIn("already exists", mirror.refused("--create", "--mirror-config", mirror.file))
+        self.assertIn("already exists", mirror.error_of("--create", "--mirror-config", mirror.file))
         for topics, cause in (
             ("bad-fresh,bad-occupied", "already has other data"),
             ("bad-fresh,bad-missing", "no topic bad-missing"),
             ("__consumer_offsets", "is internal"),
             ("bad-(", "not a valid regular expression"),
         ):
-            self.assertIn(cause, mirror.refused("--start", "--topics", topics))
+            self.assertIn(cause, mirror.error_of("--start", "--topics", topics))
         self.assertNotIn("bad-fresh", self.admin(self.destination, "topics", "--list"))
         self.assertIsNone(write(self.destination, "bad-occupied", ["still writable"]))
-        self.assertIn("no topic bad-fresh", mirror.refused("--stop", "--topics", "bad-fresh"))
+        self.assertIn("no topic bad-fresh", mirror.error_of("--stop", "--topics", "bad-fresh"))
 
         reverse = Mirror(self.destination, self.source).create()
-        self.assertIn("cycle", reverse.refused("--start", "--topics", "bad-cycle"))
+        self.assertIn("cycle", reverse.error_of("--start", "--topics", "bad-cycle"))
         self.assertIsNone(write(self.source, "bad-cycle", ["still writable"]))
 
     def test_an_existing_topic_without_records_becomes_a_mirror(self):

@@ -128,7 +128,7 @@ class Failover(MirrorTestCase):
             self.wait_for_cut(mirror, "table", [newest[0] + 1])
         self.assertEqual(read(last, "table")[-1], newest)
         self.assertFalse(second.describe()["exactlyOnce"])
-        self.assertIn("cycle", Mirror(last, source).create().refused("--start", "--topics", "table"))
+        self.assertIn("cycle", Mirror(last, source).create().error_of("--start", "--topics", "table"))
 
     def test_a_tiered_destination_uploads_the_copy_and_serves_it_after_a_failover(self):
         bucket = {"remote.log.storage.url": f"file://{self.scratch}"}

@@ -40,17 +40,17 @@ class Security(MirrorTestCase):
             return mirror
 
         mirror, wrong = mirror_as(None), mirror_as("wrong")
-        self.assertIn("ALTER permission", mirror.refused("--create", "--mirror-config", mirror.file))
-        self.assertIn("DESCRIBE permission", mirror.refused("--describe"))
+        self.assertIn("ALTER permission", mirror.error_of("--create", "--mirror-config", mirror.file))
+        self.assertIn("DESCRIBE permission", mirror.error_of("--describe"))
         allow(destination, "ann", "Alter", "--cluster")
-        self.assertIn("uthentication", wrong.refused("--create", "--mirror-config", wrong.file))
+        self.assertIn("uthentication", wrong.error_of("--create", "--mirror-config", wrong.file))
         mirror.create()
         for operation, cause in (
             ("Describe", "DESCRIBE on"),
             ("Read", "READ on"),
             ("DescribeConfigs", "DESCRIBE_CONFIGS"),
         ):
-            self.assertIn(f"denies {cause}", mirror.refused("--start", "--topics", "orders"))
+            self.assertIn(f"denies {cause}", mirror.error_of("--start", "--topics", "orders"))
             allow(source, "ann", operation, "--topic", "orders")
         mirror.tool("--start", "--topics", "orders")
         self.wait_for_cut(mirror, "orders", [2])

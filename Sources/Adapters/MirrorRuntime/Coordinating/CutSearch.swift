@@ -22,11 +22,11 @@ final class CutSearch {
     /// after which the attempt is abandoned.
     private static let sweepsPerSearch = 3
     private static let sweepsMax = 36
-    /// The pause before further sweeps, and before the leaders are asked again.
+    /// The pause before further sweeps, and before the next requests to the leaders.
     private static let pause = Duration.milliseconds(20)
     /// The attempt is abandoned if the slowest partition makes no progress for this time.
     private static let stallTimeout = Duration.seconds(2)
-    /// The longest wait for partitions that make progress.
+    /// The maximum time that a search for a cut waits for lagging partitions, even if they are catching up.
     private static let waitTimeout = Duration.minutes(5)
 
     private let topics: [MirroredTopic]
@@ -147,7 +147,7 @@ final class CutSearch {
         }
     }
 
-    /// Asks the leaders again while the slowest partition advances. A topic that is not part of the cuts yet must not
+    /// Polls the leaders while the slowest partition advances. A topic that is not part of the cuts yet must not
     /// delay the cut of the other topics for long, so its progress does not count.
     private func wait(
         for partition: TopicPartition, at current: CutAttempt.Progress?, _ progress: MirrorProgress

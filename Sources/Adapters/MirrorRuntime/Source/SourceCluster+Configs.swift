@@ -81,7 +81,7 @@ extension SourceCluster {
         return configs
     }
 
-    /// Makes topics read-only with the configs `SourceTopicConfigs.fence`. `then` receives the error, if there is one.
+    /// Makes source topics read-only by setting `SourceTopicConfigs.fence`. `then` receives nil on success.
     func fence(_ topics: [Identifier], validateOnly: Bool, then: @escaping (ClientError?) -> Void) {
         let configs = SourceTopicConfigs.fence.sorted { $0.key < $1.key }.map {
             MirroredTopicState.ReplacedConfig(name: $0.key, value: $0.value)

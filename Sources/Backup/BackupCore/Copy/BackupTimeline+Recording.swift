@@ -95,7 +95,7 @@ extension BackupTimeline {
     }
 
     /// Returns an event for each topic that has lost more than half of its offsets because its log start offsets have
-    /// advanced. The backup cannot tell whether that was intended, or the result of a wrong retention or DeleteRecords.
+    /// advanced. The backup cannot distinguish an intended deletion from a wrong retention or DeleteRecords request.
     private static func shortenings(from old: WrittenPoint, to new: WrittenPoint) -> [Event] {
         let hasChanged = new.state.cuts.contains {
             $0.value.offsets.lowerBound != old.state.cuts[$0.key]?.offsets.lowerBound

@@ -20,7 +20,7 @@ package struct PartitionCopy {
         package init() {}
     }
 
-    /// The facts about the topic that decide whether a gap in the source's offsets is acceptable.
+    /// The properties of the topic that decide whether a gap in the source's offsets is acceptable.
     package struct GapRules {
         /// The source topic's `delete.retention.ms`.
         package var tombstoneRetention: Duration

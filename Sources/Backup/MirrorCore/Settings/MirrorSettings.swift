@@ -5,7 +5,7 @@ internal import Patterns
 package import Settings
 package import TextFormats
 
-/// A reason why a command about a mirror is refused. The message is complete, and names the remedy.
+/// The reason for the rejection of a mirror command. The message is complete, and names the remedy.
 package struct MirrorError: Error, Equatable, Sendable, CustomStringConvertible {
     package let code: ErrorCode
     package let description: String

@@ -50,7 +50,7 @@ public final class Journal: Sendable {
     private struct Work {
         var write: PreparedWrite?
         var durableCommits: [Waiter] = []
-        /// The commits and drains that have failed.
+        /// The requests to commit or to drain the journal that have failed.
         var failed: [Waiter] = []
         var finishedDrains: [Waiter] = []
         var wakeTimes: [Instant] = []

@@ -71,7 +71,7 @@ enum DescribeConfigsHandler {
         return response
     }
 
-    /// Returns the mirror state of a topic if the request asks for it. Another cluster's mirror uses that state to
+    /// Returns the mirror state of a topic if the request names it. Another cluster's mirror uses that state to
     /// recognize a failback or a cycle (decision 0380).
     private static func mirrorFields(
         of id: TopicID, _ request: DescribeConfigsRequest, _ image: MetadataImage

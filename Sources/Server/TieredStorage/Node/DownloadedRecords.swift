@@ -60,7 +60,7 @@ struct DownloadedRecords: Sendable {
         self.verifiedPositions = verified
     }
 
-    /// Copies the bytes of `records` from `position` on. These bytes count as unverified.
+    /// Copies the downloaded bytes at and after `position`. The copied batches must be verified again.
     init(endOf records: DownloadedRecords, from position: Int) {
         positions = position..<records.positions.upperBound
         pieces = [Piece(positions: positions, bytes: records.bytes(at: positions).detached())]

@@ -46,7 +46,8 @@ public struct ManifestHead: Hashable, Sendable {
     /// The offsets in which recovery has accepted gaps between segments without a manifest. The value is nil once
     /// another replica has confirmed these gaps.
     public var unconfirmedOffsets: Range<Offset>?
-    /// The log directory whose journal may have the only durable copy of the log's newest batches, or zero.
+    /// The log directory whose journal may have the only durable copy of the log's newest batches.
+    /// The zero ID means that no journal has been recorded for the log.
     public var journalDirectory = DirectoryID.zero
     public var loss: ReplicaHealth.Loss?
     /// The state of a log that is retained for an undeletion.

@@ -75,7 +75,7 @@ class Mirror:
         command = [BINARY, *self.command, *arguments]
         return subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
-    def refused(self, *arguments):
+    def error_of(self, *arguments):
         """Runs a command that must fail, and returns its error message."""
         done = self.tool(*arguments, check=False)
         assert done.returncode == 1, done.stdout + done.stderr
