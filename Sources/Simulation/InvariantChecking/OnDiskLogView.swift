@@ -14,7 +14,7 @@ final class OnDiskLogView {
         case durable
     }
 
-    private struct SegmentFingerprints {
+    private final class SegmentFingerprints {
         /// The file name under which the segment would be found after a restart.
         let name: String
         let base: Offset
@@ -22,6 +22,10 @@ final class OnDiskLogView {
         var fingerprints: [BatchFingerprint] = []
         /// The byte position at which each batch ends in the segment file.
         var ends: [Int] = []
+        /// The lowest byte position that has changed since the file was last parsed, or nil if nothing has changed.
+        var changedFrom: Int?
+
+        init(_ row: SegmentFileIndex.Row) { (name, base, file) = (row.name, row.base, row.file) }
 
         /// The offset after the last batch, or the base offset if the segment is empty.
         var end: Offset { fingerprints.last?.nextOffset ?? base }
@@ -36,10 +40,8 @@ final class OnDiskLogView {
     private var directory: DiskDirectory?
     private var version: Int?
     private var segments: [SegmentFingerprints] = []
-    /// The number of leading segments that are closed and fully durable, which `refresh` skips. It is reset when the
-    /// disk is corrupted.
-    private var stableSegmentCount = 0
-    private var corruptionCount = 0
+    /// The segments that `refresh` must parse again. Closed segments change too, for example in a journal replay.
+    private var changedSegments: [SegmentFingerprints] = []
 
     /// Creates a view of one partition's log on a simulated disk.
     ///
@@ -217,26 +219,17 @@ final class OnDiskLogView {
             version = names?.version
             list(names?.rows ?? [])
         }
-        if disk.corruptionCount != corruptionCount {
-            corruptionCount = disk.corruptionCount
-            stableSegmentCount = 0
-        }
-        for index in segments.indices.dropFirst(stableSegmentCount) {
-            Self.read(&segments[index], depth)
-            let isStable = segments[index].file.isDurable && index + 1 < segments.count
-            if isStable, index == stableSegmentCount { stableSegmentCount += 1 }
-        }
+        while let segment = changedSegments.popLast() { parse(segment) }
     }
 
     private func list(_ rows: [SegmentFileIndex.Row]) {
-        stableSegmentCount = 0
         let named = rows.filter { $0.kind == .log }
         start = named.first?.base ?? rows.last { $0.kind == .snapshot }?.base ?? .zero
         segments = fingerprints(of: named)
         // Rewritten `.swap` segments replace their source segments, as they do during log recovery.
         let limit = rows.first { $0.kind == .cleaned }?.base ?? Offset(.max)
-        for var swap in fingerprints(of: rows.filter { $0.kind == .swap && $0.base < limit }) {
-            Self.read(&swap, depth)
+        for swap in fingerprints(of: rows.filter { $0.kind == .swap && $0.base < limit }) {
+            parse(swap)
             let replaced = swap.base..<max(swap.end, swap.base.next)
             segments.removeAll { replaced.contains($0.base) }
             segments.insert(swap, at: segments.firstIndexAfter { $0.base > swap.base })
@@ -254,15 +247,30 @@ final class OnDiskLogView {
             {
                 return segments[cursor]
             }
-            return SegmentFingerprints(name: row.name, base: row.base, file: row.file)
+            return observe(row)
         }
     }
 
-    private static func read(_ segment: inout SegmentFingerprints, _ depth: ContentView) {
+    /// Returns an unparsed segment, which is marked for parsing again whenever its file changes.
+    private func observe(_ row: SegmentFileIndex.Row) -> SegmentFingerprints {
+        let segment = SegmentFingerprints(row)
+        let markChanged = { [weak self, weak segment] (position: Int) in
+            guard let self, let segment else { return }
+            if segment.changedFrom == nil { changedSegments.append(segment) }
+            segment.changedFrom = min(position, segment.changedFrom ?? position)
+        }
+        switch depth {
+        case .visible: row.file.contentObservers.append(markChanged)
+        case .durable: row.file.durableContentObservers.append(markChanged)
+        }
+        markChanged(0)
+        return segment
+    }
+
+    private func parse(_ segment: SegmentFingerprints) {
+        guard let changedFrom = segment.changedFrom.take() else { return }
         let file = segment.file
-        let dirty = depth == .durable ? file.takeDurableDirtyOffset() : file.takeDirtyOffset()
-        guard dirty != .max || segment.ends.isEmpty else { return }
-        while let end = segment.ends.last, end > dirty {
+        while let end = segment.ends.last, end > changedFrom {
             segment.ends.removeLast()
             segment.fingerprints.removeLast()
         }

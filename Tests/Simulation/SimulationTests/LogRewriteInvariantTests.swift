@@ -77,6 +77,18 @@ struct LogRewriteInvariantTests {
         #expect(fixture.violated == [.candidatesAreComplete])
     }
 
+    @Test func `the checker reads a closed segment again after a journal replay has extended it`()
+        throws
+    {
+        for offset in 0...1 { try fixture.write(1, Int64(offset)) }
+        try fixture.write(2, 0)
+        for node in 1...2 { try fixture.write(node, 2, base: 2) }
+        fixture.observeReplica(1, end: 3, highWatermark: 1)
+        try fixture.write(2, 1)
+        fixture.observeReplica(1, end: 3, highWatermark: 3)
+        #expect(fixture.violated.isEmpty)
+    }
+
     /// Commits one batch in a closed segment and one in the active segment, on all three nodes.
     private func commitSealed() throws {
         for node in 1...3 {

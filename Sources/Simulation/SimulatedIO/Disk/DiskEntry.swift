@@ -21,21 +21,22 @@ package final class DiskFile {
     var lastWritten = Timestamp(0)
     /// The number of modifications to the file that are durable.
     private var changesDurable = 0
-    /// The lowest file offset at which the visible content has changed since the invariant checker last read it.
-    private var dirtyFrom = 0
-    private var durablyDirtyFrom = 0
+    /// The callbacks that receive the lowest file offset of each change to the visible content.
+    package var contentObservers: [(Int) -> Void] = []
+    /// The callbacks that receive the lowest file offset of each change to the durable content.
+    package var durableContentObservers: [(Int) -> Void] = []
 
     init(number: UInt64) { self.number = number }
 
     func write(_ bytes: SharedBytes, at offset: Int) {
         content.write(bytes, at: offset)
-        dirtyFrom = min(dirtyFrom, offset)
+        contentChanged(from: offset)
         changes.append(.wrote(bytes, at: offset))
     }
 
     func resize(to size: Int) {
         guard size != content.size else { return }
-        dirtyFrom = min(dirtyFrom, size, content.size)
+        contentChanged(from: min(size, content.size))
         content.resize(to: size)
         changes.append(.resized(to: size))
     }
@@ -47,8 +48,8 @@ package final class DiskFile {
         guard offset < durable.size else { return false }
         let flipped = durable.read(at: offset, count: 1)[0] ^ (1 << UInt8(bit & 7))
         durable.write(SharedBytes([flipped]), at: offset)
-        dirtyFrom = min(dirtyFrom, offset)
-        durablyDirtyFrom = min(durablyDirtyFrom, offset)
+        contentChanged(from: offset)
+        durableContentChanged(from: offset)
         if offset < content.size { content.write(SharedBytes([flipped]), at: offset) }
         return true
     }
@@ -57,8 +58,8 @@ package final class DiskFile {
     func resizeDurably(at size: Int) {
         content.resize(to: size)
         durable = content
-        dirtyFrom = 0
-        durablyDirtyFrom = 0
+        contentChanged(from: 0)
+        durableContentChanged(from: 0)
         changesDurable += changes.count
         changes = []
     }
@@ -71,17 +72,12 @@ package final class DiskFile {
 
     // MARK: Change tracking
 
-    /// Returns the lowest file offset modified since the previous call, or `Int.max` if none was. Supports one reader
-    /// only.
-    package func takeDirtyOffset() -> Int {
-        defer { dirtyFrom = .max }
-        return dirtyFrom
+    private func contentChanged(from offset: Int) {
+        for observer in contentObservers { observer(offset) }
     }
 
-    /// Returns the lowest offset of the durable content modified since the previous call, or `Int.max` if none was.
-    package func takeDurableDirtyOffset() -> Int {
-        defer { durablyDirtyFrom = .max }
-        return durablyDirtyFrom
+    private func durableContentChanged(from offset: Int) {
+        for observer in durableContentObservers { observer(offset) }
     }
 
     // MARK: Syncs
@@ -102,8 +98,8 @@ package final class DiskFile {
         let count = mark.changes - changesDurable
         for change in changes[..<count] {
             switch change {
-            case .wrote(_, let offset): durablyDirtyFrom = min(durablyDirtyFrom, offset)
-            case .resized(let size): durablyDirtyFrom = min(durablyDirtyFrom, size)
+            case .wrote(_, let offset): durableContentChanged(from: offset)
+            case .resized(let size): durableContentChanged(from: size)
             }
         }
         changes.removeFirst(count)
