@@ -40,6 +40,9 @@ EXTENDED_PACKAGES = librdkafka-dev valgrind default-jdk-headless golang-go \
 	golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev \
 	chromium-driver chromium-headless-shell prometheus patchelf
 INSTALL_PACKAGES := Tests/Runner/install-packages
+# The tests prefer the distribution's Python if it is recent enough, because it runs faster than a locally built Python.
+BASE_PYTHON = $(shell /usr/bin/python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null \
+	&& echo /usr/bin/python3 || echo python3)
 PYTHON := .venv/bin/python
 PYTEST := $(PYTHON) -m pytest
 DOCKER_VENV := $(BUILD)/docker-venv
@@ -101,7 +104,7 @@ core-python: .venv/.core-installed
 python: .venv/.installed .venv/json-schema-suite/.installed
 
 .venv/.core-installed: Tests/requirements.txt | test-packages
-	@$(PYTHON) -m pip --version >/dev/null 2>&1 || python3 -m venv --clear .venv
+	@$(PYTHON) -m pip --version >/dev/null 2>&1 || $(BASE_PYTHON) -m venv --clear .venv
 	@$(PYTHON) -m pip install --quiet --disable-pip-version-check -r $<
 	@touch $@
 
