@@ -17,6 +17,9 @@ public import Model
 /// A follower in another rack may be far away on purpose. Unless that follower reports slow syncs, its latency must
 /// therefore also be `outlierFactor` times its own *baseline*, the lowest latency that it has sustained
 /// (decision 0401).
+///
+/// A disk that blocks writes also blocks the leader's event loop, so all followers seem to be as slow as the leader.
+/// The leader's own latency is therefore also compared with a *reference* latency that another broker has reported.
 public struct SlowReplicaDetector: Sendable {
     static let outlierFactor = 4
     /// How long a location must be an outlier before it is slow. A shorter delay, such as one long sync, is ignored.
@@ -25,10 +28,12 @@ public struct SlowReplicaDetector: Sendable {
     static let holdTimeMax = Duration.seconds(320)
     /// How long a location must stay healthy before its hold time returns to `holdTimeMin`.
     static let relapseWindow = Duration.seconds(600)
-    /// A location's score rises by one after an interval as an outlier, and falls by one after a normal interval.
-    /// An outlier with a lower score than `persistentScore` neither becomes slow nor extends its hold time.
-    private static let persistentScore = 3
-    private static let scoreMax = 5
+    /// A location's score rises by this value after an interval as an outlier, and falls by one after a normal
+    /// interval. The score therefore rises if the location is an outlier in more than a quarter of the intervals.
+    private static let outlierScore = 3
+    /// An outlier with a lower score neither becomes slow nor extends its hold time.
+    private static let persistentScore = 3 * outlierScore
+    private static let scoreMax = 4 * outlierScore
 
     /// The measurement of one replica of a partition.
     public struct Sample: Sendable {
@@ -82,6 +87,10 @@ public struct SlowReplicaDetector: Sendable {
     private var slowSyncs: (current: Set<ReplicaLocation>, previous: Set<ReplicaLocation>) = (
         [], []
     )
+    /// The reference latencies that were reported in the current interval, and in the previous interval.
+    private var references: (current: [BrokerID: Duration], previous: [BrokerID: Duration]) = (
+        [:], [:]
+    )
 
     public init(threshold: Duration) { self.threshold = threshold }
 
@@ -104,14 +113,16 @@ public struct SlowReplicaDetector: Sendable {
         guard samples.count > 1 else { return }
         let median = samples.map(\.reading.latency).sorted()[(samples.count - 1) / 2]
         for sample in samples where sample.reading.isCurrent {
-            let latency = sample.reading.latency
+            let (latency, broker) = (sample.reading.latency, sample.location.broker)
+            let reported = references.current[broker] ?? references.previous[broker]
+            let reference = min(median, reported ?? median)
             let isOutlier =
-                latency >= threshold && latency >= median * Self.outlierFactor
+                latency >= threshold && latency >= reference * Self.outlierFactor
                 && !isExplainedByDistance(sample)
             guard var history = histories[sample.location] ?? (isOutlier ? History() : nil) else {
                 continue
             }
-            if isOutlier { (history.latency, history.reference) = (latency, median) }
+            if isOutlier { (history.latency, history.reference) = (latency, reference) }
             let vote = isOutlier ? 1 : -1
             if isSynced {
                 history.syncedVotes = (history.syncedVotes ?? 0) + vote
@@ -138,6 +149,11 @@ public struct SlowReplicaDetector: Sendable {
         histories[location]?.cause = .disk(path: path)
     }
 
+    /// Records the latency of healthy replicas, as measured by another broker that has found `leader` to be slow.
+    public mutating func referenceReported(_ latency: Duration, for leader: BrokerID) {
+        references.current[leader] = latency
+    }
+
     /// Treats a follower as slow because it has found, as a leader, that its own disk is slow. The follower would
     /// otherwise rejoin the ISR right after it has handed the leadership over.
     public mutating func slowDiskConfirmed(
@@ -159,6 +175,7 @@ public struct SlowReplicaDetector: Sendable {
     /// - Parameter isRegistered: Returns false for a location whose broker has restarted or was removed.
     public mutating func endInterval(now: Instant, isRegistered: (ReplicaLocation) -> Bool) {
         slowSyncs = (current: [], previous: slowSyncs.current)
+        references = (current: [:], previous: references.current)
         histories = histories.filter { isRegistered($0.key) }.compactMapValues { history in
             var history = history
             Self.evaluate(&history, now: now)
@@ -172,7 +189,7 @@ public struct SlowReplicaDetector: Sendable {
         let isOutlier = (history.syncedVotes ?? history.unsyncedVotes).map { $0 >= 0 }
         (history.syncedVotes, history.unsyncedVotes) = (nil, nil)
         if let isOutlier {
-            history.score = min(max(history.score + (isOutlier ? 1 : -1), 0), scoreMax)
+            history.score = min(max(history.score + (isOutlier ? outlierScore : -1), 0), scoreMax)
         }
         let isPersistent = isOutlier == true && history.score >= persistentScore
         switch history.state {

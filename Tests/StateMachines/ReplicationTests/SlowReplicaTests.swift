@@ -66,14 +66,44 @@ struct SlowReplicaDetectorTests {
         }
     }
 
-    @Test func `delays shorter than the detection time never make a replica slow`() {
+    @Test func `occasional delays shorter than the detection time never make a replica slow`() {
         var fixture = Fixture()
         for _ in 0..<10 {
             fixture.run([2, 3, 5_000], seconds: 9)
             #expect(fixture.slowBrokers.isEmpty)
-            fixture.run([2, 3, 3], seconds: 5)
+            fixture.run([2, 3, 3], seconds: 12)
         }
         #expect(fixture.detector.isIdle)
+    }
+
+    @Test func `a replica is slow if it is an outlier for more than a quarter of the time`() {
+        let cases: [(delayed: Int, normal: Int, isSlow: Bool)] = [
+            (2, 3, true), (9, 5, true), (1, 1, true), (1, 3, false), (2, 8, false),
+        ]
+        for (delayed, normal, isSlow) in cases {
+            var fixture = Fixture()
+            while fixture.second < 300 {
+                fixture.run([2, 3, 800], seconds: delayed)
+                fixture.run([2, 3, 3], seconds: normal)
+                guard fixture.second >= 25 else { continue }
+                #expect(fixture.slowBrokers == (isSlow ? [3] : []), "\(delayed), \(normal)")
+            }
+        }
+    }
+
+    @Test func `a leader compares its own latency with the reference of another broker`() {
+        let cases: [(latencies: [Int], reference: Int, slow: [Int32])] = [
+            ([900, 900, 900], 3, [1]), ([900, 900, 900], 300, []), ([3, 900, 900], 3, []),
+        ]
+        for (latencies, reference, slow) in cases {
+            var fixture = Fixture()
+            for _ in 0..<11 {
+                fixture.detector.referenceReported(.milliseconds(reference), for: 1)
+                fixture.run(latencies, seconds: 1)
+            }
+            #expect(fixture.slowBrokers == slow, "\(latencies), \(reference)")
+            #expect(fixture.secondsUntilRecovery(latencies) <= 21)
+        }
     }
 
     @Test func `a slow replica is found although writes are five seconds apart`() {

@@ -17,6 +17,7 @@ extension RequestScope {
             connection.usage.follower = id
             SlowDiskReport(in: request.unknownTaggedFields)?.deliver(
                 from: id, epoch: epoch, to: shard.context)
+            ReferenceLatencyReport(in: request.unknownTaggedFields)?.deliver(to: shard.context)
             guard !shard.context.node.lease.isHeld(at: shard.context.loop.now) else { return }
             shard.controlPlane?.run { $0.isolationMonitor?.followerFetched(id) }
         case .consumer:

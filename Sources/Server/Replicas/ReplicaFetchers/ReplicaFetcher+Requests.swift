@@ -43,6 +43,12 @@ extension ReplicaFetcher {
             confirmation: own.map { .init(latency: $0.latency, reference: $0.reference) })
     }
 
+    /// The report for the leader, or nil unless this broker has found the leader to be a slow follower.
+    private var referenceLatencyReport: ReferenceLatencyReport? {
+        let slow = context.node.slowReplicas.current.first { $0.location.broker == leader }
+        return slow.map { ReferenceLatencyReport(latency: $0.reference) }
+    }
+
     func nextRequest() -> FetchRequest {
         let settings = context.node.fetchSettings
         var request = FetchRequest()
@@ -57,7 +63,8 @@ extension ReplicaFetcher {
         let isFull = directory?.isFull == true || directory?.isStalled == true
         let least = Int32(FetchParams.fullDiskMaxBytes)
         request.maxBytes = isFull ? least : max(responseMaxBytes, least + 1)
-        if let report = slowDiskReport { request.unknownTaggedFields = [report.field] }
+        if let report = slowDiskReport { request.unknownTaggedFields.append(report.field) }
+        if let report = referenceLatencyReport { request.unknownTaggedFields.append(report.field) }
         request.sessionID = sessionID
         request.sessionEpoch = sessionEpoch
         if sessionID != 0 { sessionEpoch = sessionEpoch == .max ? 1 : sessionEpoch + 1 }

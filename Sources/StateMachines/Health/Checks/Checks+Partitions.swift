@@ -192,6 +192,10 @@ extension ClusterObservations {
         {
             cause = "a log directory of broker \(id.rawValue) has failed"
             remedies = [.repairDirectory(of: id), .replaceDirectory]
+        } else if let slow = observedNodes.flatMap(\.slowReplicas).first(where: { $0.broker == id })
+        {
+            cause = "the partition leaders have removed the slow replicas of broker \(id.rawValue)"
+            remedies = [slow.path == nil ? .checkSlowLink : .checkSlowDisk]
         } else {
             cause = "broker \(id.rawValue) is running but lags behind the partition leaders"
             remedies = [.waitForFollower(id)]

@@ -1,0 +1,38 @@
+internal import Bytes
+internal import Model
+internal import Replication
+package import ServerCore
+package import Wire
+
+/// A follower's report of the latency of healthy replicas, sent as a tagged field of the Fetch request
+/// (decision 0355). A follower sends the report only to a broker that it has found to be slow in the partitions that
+/// the follower leads. Apache Kafka ignores the field.
+package struct ReferenceLatencyReport {
+    /// The tagged field contains the latency in milliseconds as an int32.
+    static let tag: UInt32 = 0x4d55
+    private static let size = 4
+
+    let latency: Duration
+
+    init(latency: Duration) { self.latency = latency }
+
+    /// Decodes the report, or returns nil if the request has no valid report.
+    package init?(in fields: [RawTaggedField]) {
+        guard let data = fields.first(where: { $0.tag == Self.tag })?.data, data.count >= Self.size
+        else { return nil }
+        let milliseconds = data.integer(at: 0, as: Int32.self)
+        guard milliseconds >= 0 else { return nil }
+        latency = .milliseconds(milliseconds)
+    }
+
+    var field: RawTaggedField {
+        var writer = ByteWriter(capacity: Self.size)
+        writer.int32(Int32(clamping: latency.inMilliseconds))
+        return RawTaggedField(tag: Self.tag, data: writer.finish())
+    }
+
+    /// Passes the report to the leader's detector.
+    package func deliver(to context: ShardContext) {
+        context.node.slowReplicas.record { $0.referenceReported(latency, for: context.nodeID) }
+    }
+}
