@@ -27,6 +27,19 @@ struct LocalClusterLayoutTests {
         #expect(Set(ports).count == ports.count)
     }
 
+    @Test func `two sites have distinct nodes and ports, and each site has its own quorum`() {
+        let plan = LocalClusterLayout(nodeCount: 2, siteCount: 2, basePort: 9092, directory: "/x")
+        let sites = plan.sites
+        #expect(sites.map { $0.nodes.map(\.id) } == [[1, 2], [3, 4]])
+        #expect(plan.nodes(ofSite: "b") == sites[1].nodes && sites[0].nodes(ofSite: "a") == nil)
+        let ports =
+            plan.nodes.flatMap { [$0.clientPort, $0.controllerPort, $0.httpPort] }
+            + sites.map(\.registryPort)
+        #expect(Set(ports).count == ports.count)
+        let text = sites[1].configuration(of: sites[1].nodes[0])
+        #expect(text.contains("quorum.bootstrap.servers=localhost:10094,localhost:10095\n"))
+    }
+
     @Test func `a test fixture listens only on the loopback address and on the reserved ports`()
         throws
     {

@@ -11,6 +11,9 @@ internal import TextFormats
 internal import ToolKit
 
 /// The layout of a `martlet up` cluster: the ports, directories and configuration of each node.
+///
+/// A layout with two sites has two independent clusters. The nodes of the second site continue the IDs and the ports of
+/// the first site, so that a node's ID is sufficient to control the node.
 struct LocalClusterLayout: Sendable {
     /// The ports and directory of one node.
     struct Node: Hashable, Sendable {
@@ -28,11 +31,18 @@ struct LocalClusterLayout: Sendable {
 
     /// The client port of the first node, or 0 for a test fixture, whose ports the kernel chooses.
     let basePort: UInt16
-    let registryPort: UInt16
+    private(set) var registryPort: UInt16
     let directory: String
-    let nodes: [Node]
+    /// The nodes of all sites.
+    private(set) var nodes: [Node]
+    private(set) var siteCount = 1
 
-    var nodeCount: Int { nodes.count }
+    static let siteNames = ["a", "b"]
+    /// The highest node ID. Each node has a digit key.
+    static let nodeIDMax = 9
+
+    /// The number of nodes of each site.
+    var nodeCount: Int { nodes.count / siteCount }
     /// True for the cluster of `martlet up --fixture`.
     var isFixture: Bool { basePort == 0 }
     /// The host of the client and controller listeners.
@@ -46,12 +56,12 @@ struct LocalClusterLayout: Sendable {
     /// The offset from the client port to the HTTP port, which maps the default 9092 to the default 9644.
     static let httpPortDistance: UInt16 = 552
 
-    init(nodeCount: Int, basePort: UInt16, directory: String) {
-        self.basePort = basePort
+    init(nodeCount: Int, siteCount: Int = 1, basePort: UInt16, directory: String) {
+        (self.basePort, self.siteCount) = (basePort, siteCount)
         // The registry has the usual 8081 with the default ports, and otherwise the port below the first HTTP port.
         registryPort = basePort == 9_092 ? 8_081 : basePort + Self.httpPortDistance - 1
         self.directory = directory
-        nodes = (0..<nodeCount).map { index in
+        nodes = (0..<nodeCount * siteCount).map { index in
             let port = basePort + UInt16(index)
             return Node(
                 id: Int32(index + 1), clientPort: port,
@@ -76,6 +86,28 @@ struct LocalClusterLayout: Sendable {
                     httpPort: freePort(), directory: "\(directory)/node-\(id)"))
         }
         self.nodes = nodes
+    }
+
+    /// The layout of each site's cluster. The registry of the second site has the port below the first registry's port.
+    var sites: [LocalClusterLayout] {
+        (0..<siteCount).map { index in
+            var site = self
+            site.nodes = Array(nodes.dropFirst(index * nodeCount).prefix(nodeCount))
+            (site.siteCount, site.registryPort) = (1, registryPort - UInt16(index))
+            return site
+        }
+    }
+
+    /// Returns the nodes of the site with this name, or nil if the layout has only one site or no such site.
+    func nodes(ofSite name: String) -> [Node]? {
+        guard siteCount > 1, let index = Self.siteNames.firstIndex(of: name) else { return nil }
+        return sites[index].nodes
+    }
+
+    /// The options of `martlet up` that select this layout, except for the directory.
+    var options: String {
+        "--nodes \(nodeCount) --base-port \(basePort)"
+            + (siteCount > 1 ? " --sites \(siteCount)" : "")
     }
 
     /// Makes a path absolute, so that a node can be started from any working directory.
@@ -112,19 +144,22 @@ struct LocalClusterLayout: Sendable {
 
     private var markerContent: String {
         "nodes=\(nodeCount)\nbase.port=\(basePort)\ndirectory=\(directory)\n"
+            + (siteCount > 1 ? "sites=\(siteCount)\n" : "")
     }
 
-    /// Throws if the cluster's directory was created with a different node count or different ports, because the stored
-    /// voter set depends on both.
+    /// Throws if the cluster's directory was created with other nodes, sites or ports, because the stored voter sets
+    /// depend on these values.
     func checkMarkerFile(_ host: ToolContext) throws(ToolFailure) {
         guard host.fileSystem.exists(markerPath) else { return }
         let properties = try host.properties(ofFile: markerPath)
         let nodes = properties["nodes"] ?? "?"
         let port = properties["base.port"] ?? "?"
-        guard nodes == String(nodeCount), port == String(basePort) else {
+        let sites = properties["sites"].map { " --sites \($0)" } ?? ""
+        let stored = "--nodes \(nodes) --base-port \(port)\(sites)"
+        guard stored == options else {
             throw .failed(
-                "\(directory) holds a cluster created with --nodes \(nodes) --base-port \(port): pass "
-                    + "the same values, or choose another --dir")
+                "\(directory) holds a cluster created with \(stored): pass the same values, or "
+                    + "choose another --dir")
         }
     }
 
@@ -134,10 +169,12 @@ struct LocalClusterLayout: Sendable {
         do { properties = try host.properties(ofFile: directory + "/up.properties") } catch {
             return nil
         }
-        guard let count = Int(properties["nodes"] ?? ""), (1...9).contains(count),
+        guard let count = Int(properties["nodes"] ?? ""), (1...nodeIDMax).contains(count),
+            let sites = Int(properties["sites"] ?? "1"), (1...siteNames.count).contains(sites),
             let port = UInt16(properties["base.port"] ?? ""), (1...64_000).contains(port)
         else { return nil }
-        return LocalClusterLayout(nodeCount: count, basePort: port, directory: directory)
+        return LocalClusterLayout(
+            nodeCount: count, siteCount: sites, basePort: port, directory: directory)
     }
 
     // MARK: Files
@@ -147,9 +184,11 @@ struct LocalClusterLayout: Sendable {
         _ host: ToolContext, entropy: any RandomSource, now: Timestamp
     ) throws(ToolFailure) {
         guard !host.fileSystem.exists(markerPath) else { return try relocate(host) }
-        let clusterID = UUID.random { entropy.next() }.description
-        for formatter in try configureNodes(host, clusterID: clusterID, entropy: entropy) {
-            _ = try formatter.run(on: host.fileSystem, entropy: entropy, now: now)
+        for site in sites {
+            let clusterID = UUID.random { entropy.next() }.description
+            for formatter in try site.configureNodes(host, clusterID: clusterID, entropy: entropy) {
+                _ = try formatter.run(on: host.fileSystem, entropy: entropy, now: now)
+            }
         }
         // Write the marker file last, so that its presence shows that the setup completed.
         try host.write(markerContent, to: markerPath, in: directory)
@@ -249,7 +288,7 @@ struct LocalClusterLayout: Sendable {
         let controllers = nodes.map { "\(hostName):\($0.controllerPort)" }.joined(separator: ",")
         let replicas = min(nodeCount, 3)
         return """
-            # Node \(node.id) of \(nodeCount), written by `martlet up`.
+            # Node \(node.id) of a cluster of \(nodeCount), written by `martlet up`.
             process.roles=broker,controller
             node.id=\(node.id)
             listeners=PLAINTEXT://\(hostName):\(node.clientPort),CONTROLLER://\(hostName):\(node.controllerPort)

@@ -14,7 +14,7 @@ struct LocalClusterSupervisor {
         case key(UInt8)
         case requested(NodeControlRequest, LocalClusterLayout.Node)
         case exited(LocalClusterLayout.Node, code: Int32)
-        case probed(ClusterProbe.Outcome)
+        case probed(site: Int, ClusterProbe.Outcome)
         case stopTimedOut
     }
 
@@ -42,14 +42,16 @@ struct LocalClusterSupervisor {
     private let overrides: [String]
     private let host: ToolContext
     private let runtime: ClientRuntime
-    private let registry: LocalSchemaRegistry
+    /// The schema registry of each site.
+    private let registries: [LocalSchemaRegistry]
     private let events = AsyncStream.makeStream(of: Event.self)
     private let parent = HostProcess.parentID
     private let launched = SystemClock.monotonic()
     private var nodes: [Int32: NodeState] = [:]
-    private var changes = ClusterChangeTracker()
+    /// The observed state of each site.
+    private var changes: [ClusterChangeTracker]
     private var keyboard: KeyPressReader?
-    private var clusterWatch: Task<Void, Never>?
+    private var clusterWatches: [Task<Void, Never>] = []
     private var hasStarted = false
     private var hasReportedSlowStart = false
     private var isStopping = false
@@ -64,7 +66,8 @@ struct LocalClusterSupervisor {
         self.overrides = overrides
         self.host = host
         self.runtime = runtime
-        registry = LocalSchemaRegistry(plan)
+        registries = plan.sites.map { LocalSchemaRegistry($0) }
+        changes = plan.sites.map { _ in ClusterChangeTracker() }
     }
 
     /// Runs the local cluster until the user stops it or all nodes have exited on their own. A node that the user
@@ -81,7 +84,7 @@ struct LocalClusterSupervisor {
                 }
                 try await start(node)
             }
-            let count = plan.nodeCount
+            let count = plan.nodes.count
             show(["\(count) node\(count == 1 ? "" : "s") starting in \(plan.directory)"])
         } catch {
             report(error)
@@ -89,8 +92,8 @@ struct LocalClusterSupervisor {
         }
         openKeyboard()
         defer { keyboard?.restore() }
-        clusterWatch = watchCluster()
-        defer { clusterWatch?.cancel() }
+        clusterWatches = plan.sites.enumerated().map { watchCluster($1, site: $0) }
+        defer { for watch in clusterWatches { watch.cancel() } }
         let requestWatch = watchRequests()
         defer { requestWatch.cancel() }
         var pending = events.stream.makeAsyncIterator()
@@ -117,12 +120,12 @@ struct LocalClusterSupervisor {
         case .interrupted, .key(KeyPressReader.interrupt), .key(UInt8(ascii: "q")): stop()
         case .key(UInt8(ascii: "s")): show(table)
         case .key(let key):
-            let id = Int32(key) - Int32(UInt8(ascii: "0"))
-            guard !isStopping, let node = plan.nodes.first(where: { $0.id == id }) else { return }
-            if case .exited = nodes[id] { try await restart(node) } else { try kill(node) }
+            let name = String(Unicode.Scalar(key))
+            let selected = plan.nodes(ofSite: name) ?? plan.nodes.filter { String($0.id) == name }
+            if !isStopping { try await toggle(selected) }
         case .requested(let request, let node): try await perform(request, on: node)
         case .exited(let node, let code): exited(node, code: code)
-        case .probed(let outcome): if !isStopping { probed(outcome) }
+        case .probed(let site, let outcome): if !isStopping { await probed(site, outcome) }
         case .stopTimedOut:
             host.output.error("A node did not shut down in time and is killed.")
             signalAll { process throws(Errno) in try process.kill() }
@@ -139,14 +142,14 @@ struct LocalClusterSupervisor {
         }
     }
 
-    private func watchCluster() -> Task<Void, Never> {
+    private func watchCluster(_ plan: LocalClusterLayout, site: Int) -> Task<Void, Never> {
         let probe = ClusterProbe(
             ClientConfiguration(bootstrapServers: plan.servers), runtime: runtime, topics: .all)
         return Task { [feed = events.continuation, count = plan.nodeCount] in
             var interval = Self.startProbeInterval
             repeat {
                 let outcome = await probe.run()
-                feed.yield(.probed(outcome))
+                feed.yield(.probed(site: site, outcome))
                 if case .snapshot(let snapshot) = outcome, snapshot.unfencedBrokers.count >= count {
                     interval = Self.probeInterval + outcome.extraDelay
                 }
@@ -200,6 +203,16 @@ struct LocalClusterSupervisor {
             throw .failed("Node \(node.id) cannot be killed: \(error.reason)")
         }
         nodes[node.id] = .killing
+    }
+
+    /// Restarts these nodes if all of them have exited, and otherwise kills them.
+    private mutating func toggle(_ selected: [LocalClusterLayout.Node]) async throws(ToolFailure) {
+        let haveExited = selected.allSatisfy {
+            if case .exited = nodes[$0.id] { true } else { false }
+        }
+        for node in selected {
+            if haveExited { try await restart(node) } else { try kill(node) }
+        }
     }
 
     /// Handles a request for a node. The request file is kept until the node is in the requested state.
@@ -278,36 +291,54 @@ struct LocalClusterSupervisor {
 
     // MARK: Output
 
-    private mutating func probed(_ outcome: ClusterProbe.Outcome) {
+    private mutating func probed(_ site: Int, _ outcome: ClusterProbe.Outcome) async {
         let lines: [String]
         switch outcome {
-        case .snapshot(let snapshot): lines = changes.record(snapshot)
-        case .unreachable, .rejected: lines = changes.recordOutage()
+        case .snapshot(let snapshot): lines = changes[site].record(snapshot)
+        case .unreachable, .rejected: lines = changes[site].recordOutage()
         }
-        guard !hasStarted else { return log(lines) }
+        guard !hasStarted else { return log(lines.map { prefix(ofSite: site) + $0 }) }
         let elapsed = SystemClock.monotonic() - launched
-        if changes.serving.count >= plan.nodeCount, changes.controller != nil {
+        if changes.allSatisfy({ $0.serving.count >= plan.nodeCount && $0.controller != nil }) {
             hasStarted = true
             guard !plan.isFixture else { return announceFixture() }
-            let servers = plan.bootstrapServers
-            let started = "started in \(elapsed.inMilliseconds) ms: --bootstrap-server \(servers)"
-            let export = "export \(BootstrapServers.variable)=\(servers)"
-            let urls = plan.nodes.map(plan.httpURL)
-            let console = "Web console, on any node: \(urls.joined(separator: " "))"
-            show(
-                [started, "In other terminals, run: \(export)", console, registry.summary] + table)
+            var mirrorLines: [String] = []
+            do { mirrorLines = try await LocalMirror(plan)?.create(on: host, runtime) ?? [] } catch
+            {
+                report(error)
+            }
+            let addresses = plan.sites.indices.flatMap { addressLines(ofSite: $0, after: elapsed) }
+            show(addresses + mirrorLines + table)
         } else if elapsed > Self.startTimeout, !hasReportedSlowStart {
             hasReportedSlowStart = true
-            let problem = "Only \(changes.serving.count) of \(plan.nodeCount) nodes have started."
+            let problem =
+                "Only \(changes.flatMap(\.serving).count) of \(plan.nodes.count) nodes have started."
             guard !plan.isFixture else { return abortStart(problem) }
             host.output.error("\(problem) See the logs in \(plan.directory)/node-*/server.log.")
         }
     }
 
+    /// Returns the start of a line about one site, which is empty if there is only one site.
+    private func prefix(ofSite site: Int) -> String {
+        plan.siteCount == 1 ? "" : "site \(LocalClusterLayout.siteNames[site]): "
+    }
+
+    private func addressLines(ofSite site: Int, after elapsed: Duration) -> [String] {
+        let cluster = plan.sites[site]
+        let servers = cluster.bootstrapServers
+        return [
+            "started in \(elapsed.inMilliseconds) ms: --bootstrap-server \(servers)",
+            "In other terminals, run: export \(BootstrapServers.variable)=\(servers)",
+            "Web console, on any node: \(cluster.nodes.map(cluster.httpURL).joined(separator: " "))",
+            registries[site].summary,
+        ].map { prefix(ofSite: site) + $0 }
+    }
+
     /// Prints one line of JSON, from which a test reads the addresses of the ready cluster. This method also stops the
     /// periodic health probes, so that the nodes receive only the test's requests.
     private func announceFixture() {
-        clusterWatch?.cancel()
+        for watch in clusterWatches { watch.cancel() }
+        let registry = registries[0]
         if registry.instance == nil { host.output.error(registry.summary) }
         host.output.progress([plan.fixtureDocument(hasRegistry: registry.instance != nil).rendered])
     }
@@ -329,8 +360,9 @@ struct LocalClusterSupervisor {
 
     /// The table of nodes, followed by the keys or commands that control them.
     private var table: [String] {
-        let rows = plan.nodes.map { node in
-            let id = BrokerID(node.id)
+        let rows = plan.nodes.enumerated().map { index, node -> [String] in
+            let (id, site) = (BrokerID(node.id), index / plan.nodeCount)
+            let changes = changes[site]
             var pid = "-"
             var state = "stopped"
             if case .running(let process) = nodes[node.id] {
@@ -338,19 +370,29 @@ struct LocalClusterSupervisor {
             }
             if changes.serving.contains(id) { state = "up" }
             return [
-                String(node.id), "localhost:\(node.clientPort)", pid,
+                LocalClusterLayout.siteNames[site], String(node.id), "localhost:\(node.clientPort)",
+                pid,
                 state + (changes.controller == id ? ", controller" : ""),
                 String(changes.leaderCount(of: id)), node.log,
             ]
         }
-        let keys = plan.nodeCount == 1 ? "1" : "1-\(plan.nodeCount)"
-        let help =
-            keyboard == nil
-            ? [
-                "Kill node N:     \(command(.kill, node: "N"))",
-                "Restart node N:  \(command(.start, node: "N"))",
-            ] : ["Keys: \(keys) kill or restart that node, s show the nodes, q or Ctrl-C stop"]
-        let header = ["NODE", "ADDRESS", "PID", "STATE", "LEADERS", "LOG"]
-        return [""] + TextFormatting.aligned([header] + rows) + [""] + help + [""]
+        let header = ["SITE", "NODE", "ADDRESS", "PID", "STATE", "LEADERS", "LOG"]
+        let shown = ([header] + rows).map { Array($0.dropFirst(plan.siteCount == 1 ? 1 : 0)) }
+        return [""] + TextFormatting.aligned(shown) + [""] + helpLines + [""]
+    }
+
+    private var helpLines: [String] {
+        let hasSites = plan.siteCount > 1
+        guard keyboard == nil else {
+            let keys = plan.nodes.count == 1 ? "1" : "1-\(plan.nodes.count)"
+            let siteKeys = hasSites ? "a or b kill or restart that site, " : ""
+            return [
+                "Keys: \(keys) kill or restart that node, \(siteKeys)s show the nodes, q or Ctrl-C stop"
+            ]
+        }
+        return [
+            "Kill node N:     \(command(.kill, node: "N"))",
+            "Restart node N:  \(command(.start, node: "N"))",
+        ] + (hasSites ? ["Kill site a:     \(command(.kill, node: "a"))"] : [])
     }
 }

@@ -26,36 +26,39 @@ enum NodeControlRequest: String, CaseIterable, Sendable {
         "\(Self.quoted(program)) up --dir \(Self.quoted(directory)) --\(rawValue) \(node)"
     }
 
-    /// Submits the request and waits until the supervisor has carried it out.
-    func submit(node id: Int32, in directory: String, on host: ToolContext)
+    /// Submits the request for all of these nodes at once, and waits until the supervisor has carried it out.
+    func submit(nodes ids: [Int32], in directory: String, on host: ToolContext)
         async throws(ToolFailure)
     {
-        let nodeDirectory = "\(directory)/node-\(id)"
-        guard host.fileSystem.exists(nodeDirectory) else {
-            throw .failed(
-                "There is no node \(id) in \(directory). Pass the --dir of the running `martlet up`."
-            )
+        let nodes = ids.map { (id: $0, directory: "\(directory)/node-\($0)") }
+        for (id, nodeDirectory) in nodes {
+            guard host.fileSystem.exists(nodeDirectory) else {
+                throw .failed(
+                    "There is no node \(id) in \(directory). Pass the --dir of the running `martlet up`."
+                )
+            }
+            if self == .freeze || self == .resume, !Self.isRunning(nodeDirectory, on: host) {
+                throw .failed("Node \(id) is not running. Start it with --start \(id).")
+            }
         }
-        if self == .freeze || self == .resume, !Self.isRunning(nodeDirectory, on: host) {
-            throw .failed("Node \(id) is not running. Start it with --start \(id).")
-        }
-        let path = path(in: nodeDirectory)
-        try host.write("", to: path, in: nodeDirectory)
+        for node in nodes { try host.write("", to: path(in: node.directory), in: node.directory) }
         let deadline = SystemClock.monotonic() + Self.timeout
-        while host.fileSystem.exists(path) {
+        while nodes.contains(where: { host.fileSystem.exists(path(in: $0.directory)) }) {
             guard SystemClock.monotonic() < deadline, !InterruptHandler.isInterrupted else {
-                try Self.delete(path, on: host)
+                for node in nodes { try Self.delete(path(in: node.directory), on: host) }
                 throw .failed(Self.noSupervisorMessage(directory, on: host))
             }
             await pause(for: Self.pollInterval)
         }
-        if self == .kill, Self.isLocked(nodeDirectory + "/data", on: host) {
-            throw .failed(
-                "Node \(id) is still running, because this `martlet up` did not start its process. "
-                    + "Stop the process that holds the lock on \(nodeDirectory)/data/.lock."
-            )
+        for (id, nodeDirectory) in nodes {
+            if self == .kill, Self.isLocked(nodeDirectory + "/data", on: host) {
+                throw .failed(
+                    "Node \(id) is still running, because this `martlet up` did not start its process. "
+                        + "Stop the process that holds the lock on \(nodeDirectory)/data/.lock."
+                )
+            }
+            host.output.line("Node \(id) is \(outcome).")
         }
-        host.output.line("Node \(id) is \(outcome).")
     }
 
     /// The state of the node after the request.
@@ -88,7 +91,7 @@ enum NodeControlRequest: String, CaseIterable, Sendable {
     private static func noSupervisorMessage(_ directory: String, on host: ToolContext) -> String {
         var start = "martlet up --dir \(quoted(directory))"
         if let plan = LocalClusterLayout.stored(in: directory, on: host) {
-            start += " --nodes \(plan.nodeCount) --base-port \(plan.basePort)"
+            start += " \(plan.options)"
         }
         return "No `martlet up` is running in \(directory).\nStart the cluster with: \(start)"
     }

@@ -11,7 +11,8 @@ package import ToolKit
 /// metrics 552 above it (9644 for 9092). Its files are in `DIR/node-n`. A second start with the same directory
 /// continues the same cluster. The command prints every change of controller and of partition leader. Nodes
 /// are killed and restarted with a key, or with `--kill` and `--start`; they never restart automatically, and they
-/// end with this process. `--fixture` runs a temporary cluster for a test (`docs/test-fixtures.md`).
+/// end with this process. `--fixture` runs a temporary cluster for a test (`docs/test-fixtures.md`). `--sites 2` runs
+/// a second cluster that mirrors the first cluster.
 package enum UpCommand: Tool {
     package static let name = "up"
     package static let summary =
@@ -21,6 +22,10 @@ package enum UpCommand: Tool {
     package static let helpExitCode: Int32 = ExitCode.success
     package static let flags = [
         Flag("nodes", .value("number"), "The number of nodes, 1 to 9. Default: 3."),
+        Flag(
+            "sites", .value("number"),
+            "With 2, run the sites a and b, each with --nodes nodes. Site b mirrors site a. --kill, "
+                + "--start, --freeze and --resume then also accept a site. Default: 1."),
         Flag("base-port", .value("port"), "The first node's client port. Default: 9092."),
         Flag("dir", .value("directory"), "The data directory. Default: ./martlet-data."),
         Flag(
@@ -47,6 +52,14 @@ package enum UpCommand: Tool {
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let count = Int(try arguments.number("nodes", in: 1...9) ?? 3)
+        let siteCount = Int(try arguments.number("sites", in: 1...2) ?? 1)
+        for other in ["fixture", "tiered", "restore"] where siteCount > 1 {
+            try arguments.checkMutuallyExclusive("sites", other)
+        }
+        guard count * siteCount <= LocalClusterLayout.nodeIDMax else {
+            throw .usage(
+                "With two sites, --nodes can be at most \(LocalClusterLayout.nodeIDMax / 2).")
+        }
         let basePort = try arguments.number("base-port", in: 1...64_000) ?? 9092
         let requests = NodeControlRequest.allCases.map(\.rawValue)
         for (index, request) in requests.enumerated() {
@@ -59,13 +72,14 @@ package enum UpCommand: Tool {
             return try await runFixture(nodeCount: count, arguments, on: host)
         }
         let directory = try absolutePath(arguments.value("dir") ?? "martlet-data")
-        for request in NodeControlRequest.allCases {
-            guard let id = try arguments.number(request.rawValue, in: 1...9) else { continue }
-            try await request.submit(node: Int32(id), in: directory, on: host)
+        for request in NodeControlRequest.allCases where arguments.has(request.rawValue) {
+            let ids = try nodeIDs(for: request, arguments, in: directory, on: host)
+            try await request.submit(nodes: ids, in: directory, on: host)
             return ExitCode.success
         }
         let plan = LocalClusterLayout(
-            nodeCount: count, basePort: UInt16(basePort), directory: directory)
+            nodeCount: count, siteCount: siteCount, basePort: UInt16(basePort), directory: directory
+        )
         try plan.checkMarkerFile(host)
         try checkNoNodeIsRunning(plan, arguments, on: host)
         let runtime = try host.runtime()
@@ -73,6 +87,24 @@ package enum UpCommand: Tool {
         defer { ports.release() }
         try ports.reservePorts(of: plan)
         return try await supervise(plan, arguments, runtime, on: host)
+    }
+
+    /// Returns the node, or the nodes of the site, that a flag such as `--kill` names.
+    private static func nodeIDs(
+        for request: NodeControlRequest, _ arguments: Arguments, in directory: String,
+        on host: ToolContext
+    ) throws(ToolFailure) -> [Int32] {
+        let name = try arguments.required(request.rawValue)
+        guard LocalClusterLayout.siteNames.contains(name) else {
+            return try arguments.number(request.rawValue, in: 1...9).map { [Int32($0)] } ?? []
+        }
+        guard let nodes = LocalClusterLayout.stored(in: directory, on: host)?.nodes(ofSite: name)
+        else {
+            throw .failed(
+                "There is no site \(name) in \(directory). Pass the --dir of the running "
+                    + "`martlet up --sites 2`.")
+        }
+        return nodes.map(\.id)
     }
 
     /// Runs a cluster on free ports and in a temporary directory, and deletes the directory afterwards.

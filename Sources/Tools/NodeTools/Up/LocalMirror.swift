@@ -1,0 +1,70 @@
+internal import ClientRuntime
+internal import Diagnostics
+internal import InternalRecords
+internal import Model
+internal import Platform
+internal import Ports
+internal import ToolKit
+
+/// The mirror of `martlet up --sites 2`, with which site b copies all topics of site a (decision 0441).
+struct LocalMirror {
+    private static let name: Identifier = "dr"
+    private static let timeout = Duration.seconds(20)
+    /// The pause before another attempt. The broker that receives the second command may not know the mirror yet.
+    private static let retryBackoff = Duration.milliseconds(100)
+
+    private let source: LocalClusterLayout
+    private let destination: LocalClusterLayout
+
+    /// Returns nil if the layout has only one site.
+    init?(_ plan: LocalClusterLayout) {
+        let sites = plan.sites
+        guard sites.count == 2 else { return nil }
+        (source, destination) = (sites[0], sites[1])
+    }
+
+    /// Creates the mirror at the first start of the sites, and returns the lines to print. A later start changes
+    /// nothing, because the user may have failed over or deleted the mirror.
+    func create(on host: ToolContext, _ runtime: ClientRuntime) async throws(ToolFailure)
+        -> [String]
+    {
+        let command =
+            "martlet cluster-mirrors --bootstrap-server \(destination.servers[0]) --mirror \(Self.name)"
+        let marker = source.directory + "/mirror.created"
+        guard !host.fileSystem.exists(marker) else {
+            return ["To see the mirror of site a on site b, run: \(command) --describe"]
+        }
+        let deadline = SystemClock.monotonic() + Self.timeout
+        while let error = await attemptToCreate(runtime) {
+            guard SystemClock.monotonic() < deadline, await pause(for: Self.retryBackoff) else {
+                throw .failed(
+                    "Site b cannot mirror site a: \(error). The next start tries it again.")
+            }
+        }
+        try host.write("", to: marker, in: source.directory)
+        return [
+            "Site b mirrors all topics of site a.",
+            "To fail over, run: \(command) --stop --topics '.*'",
+        ]
+    }
+
+    /// Creates the mirror unless it exists, and starts it for all topics. Returns the error, or nil.
+    private func attemptToCreate(_ runtime: ClientRuntime) async -> ClientError? {
+        let create = ClusterMirrorCommand(
+            actionCode: ClusterMirrorAction.create.rawValue, mirrorName: Self.name,
+            properties: [.init(name: "bootstrap.servers", value: source.bootstrapServers)])
+        let start = ClusterMirrorCommand(
+            actionCode: ClusterMirrorAction.start.rawValue, mirrorName: Self.name, topics: [".*"])
+        let client = ClientConfiguration(bootstrapServers: destination.servers)
+        for command in [create, start] {
+            do throws(ClientError) {
+                _ = try await withTemporaryAdmin(client, runtime, timeout: Self.timeout) {
+                    admin throws(ClientError) in try await admin.execute(command)
+                }
+            } catch {
+                guard case .rejected(.duplicateResource, _) = error else { return error }
+            }
+        }
+        return nil
+    }
+}
