@@ -66,7 +66,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("Metadata", uses: "Configuration", "InternalRecords"),
         module("ClientMetrics", uses: "Compression", "Configuration", "Patterns"),
         module("Balancing", uses: "TextFormats"),
-        module("Health", uses: "TextFormats"),
+        module("Health", uses: "InternalRecords", "TextFormats"),
         module("Controller", uses: "Balancing", "ClientMetrics", "Metadata"),
         module("Replication", uses: "Model", for: .dataPath),
         module("ProducerState", uses: "Records", for: .innerLoop),

@@ -79,6 +79,16 @@ groups:
           summary: "{{ $labels.instance }} has more than 10 GB of segments that are not uploaded."
           description: "Check the copy quota and the network. Raise this threshold if topics delay their uploads."
 
+  - name: martlet-mirrors
+    rules:
+      - alert: MartletMirrorBehind
+        expr: max by (job, mirror) (martlet_mirror_cut_age_seconds) > 60
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The newest cut of mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} old."
+          description: "A failover would lose the later records. `martlet doctor` on {{ $labels.job }} shows the cause."
+
   - name: martlet-load
     rules:
       - alert: MartletEventLoopsBusy

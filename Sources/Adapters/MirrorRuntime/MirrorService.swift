@@ -1,3 +1,4 @@
+internal import Health
 internal import InternalRecords
 internal import Metadata
 internal import MirrorCore
@@ -119,6 +120,13 @@ final class MirrorService: ClusterMirrorService {
         }
         worker.copier?.complete(&report, for: query)
         worker.coordinator?.complete(&report)
+    }
+
+    func progress(ofMirror name: Identifier) -> MirrorObservation.Progress? {
+        guard let coordinator = workers[name]?.coordinator else { return nil }
+        var report = ClusterMirrorReport()
+        complete(&report, for: ClusterMirrorQuery(mirrorName: name))
+        return coordinator.observe(with: report)
     }
 
     func close() { for name in workers.keys.sorted() { removeWorker(of: name) } }

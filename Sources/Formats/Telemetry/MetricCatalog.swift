@@ -6,6 +6,6 @@ public enum MetricCatalog {
         controllerTable, replicationTable, topicsTable, requestsTable, networkTable, storageTable,
         quorumTable, processTable, groupsTable, transactionsTable, shareStateTable, sharesTable,
         clientTelemetryTable, partitionsTable, consumerLagTable, schemaRegistryTable,
-        childProcessTable, tieredStorageTable, backupTable, healthTable,
+        childProcessTable, tieredStorageTable, backupTable, mirrorsTable, healthTable,
     ].flatMap { $0 }
 }

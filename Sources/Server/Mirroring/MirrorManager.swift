@@ -1,4 +1,5 @@
 package import Coordinators
+package import Health
 package import InternalRecords
 package import Metadata
 package import Model
@@ -17,6 +18,8 @@ package protocol ClusterMirrorService: AnyObject {
         _ command: ClusterMirrorCommand, completion: @escaping (ClusterMirrorResult) -> Void)
     /// Adds the progress of the copies, and the problems of the mirror's coordinator, to a shard's report.
     func complete(_ report: inout ClusterMirrorReport, for query: ClusterMirrorQuery)
+    /// Returns the progress of a mirror, or nil if this shard does not coordinate the mirror.
+    func progress(ofMirror name: Identifier) -> MirrorObservation.Progress?
     func close()
 }
 
@@ -61,6 +64,16 @@ package final class MirrorManager {
     package var activeTopics: [(id: TopicID, state: MirroredTopicState)] {
         replicaManager.mirroredTopics.filter { $0.value.phase != .stopped }
             .sorted { TopicID.isOrdered($0.key, before: $1.key) }.map { ($0.key, $0.value) }
+    }
+
+    /// The cluster's mirrors for the health model. The first shard runs the coordinators, so it reports all mirrors.
+    package var observations: [MirrorObservation] {
+        guard context.index == 0, !context.isClosed else { return [] }
+        return context.image.clusterMirrorNames.map { name in
+            MirrorObservation(
+                name: name, coordinator: context.image.coordinator(ofMirror: name) ?? .none,
+                progress: service?.progress(ofMirror: name))
+        }
     }
 
     /// Returns this shard's replicas of a topic, in the order of their indexes.

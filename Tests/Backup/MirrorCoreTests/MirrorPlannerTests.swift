@@ -221,6 +221,19 @@ struct MirrorPlannerTests {
         #expect(growth.records.isEmpty)
     }
 
+    @Test func `a topic without a recent cut is a problem, also before its first cut`() throws {
+        var fixture = try started()
+        func problems(at time: Timestamp) throws -> String {
+            try fixture.planner().describe(fixture.progress(.init()), localTime: time).problems
+                .joined()
+        }
+        #expect(try problems(at: 9_000).isEmpty)
+        #expect(try problems(at: 11_000).contains("has not caught up"))
+        try fixture.submit(fixture.cut(at: 5, time: 10_000))
+        #expect(try problems(at: 11_000).isEmpty)
+        #expect(try problems(at: 21_000).contains("11 seconds old"))
+    }
+
     @Test func `the definition with the source's password is hidden from tools`() throws {
         let fixture = try MirrorFixture(["sasl.jaas.config": "secret"])
         let resource = ConfigResource(clusterMirror: "dr")

@@ -372,6 +372,7 @@ class WithAuthentication(unittest.TestCase):
             ("broker", {"id": 1}),
             ("connectors", {}),
             ("reassignments", {}),
+            ("mirrors", {}),
             ("explain", {"kind": "topic", "name": "secret"}),
         ]:
             self.assertEqual(code(ann.try_get(route, **query)), "forbidden", route)

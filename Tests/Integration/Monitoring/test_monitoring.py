@@ -22,6 +22,7 @@ HEALTHY = {
     "process_max_fds": "100x60",
     "kafka_network_socketserver_networkprocessoravgidle_percent": "0.3x60",
     "martlet_consumergroup_lag_seconds": "299x60",
+    "martlet_mirror_cut_age_seconds": "59x60",
     **dict.fromkeys(
         [
             CONTROLLER + "metadataerrorcount",
@@ -54,6 +55,7 @@ FAULTS = [
     ("MetadataErrors", {CONTROLLER + "metadataerrorcount": "1x60"}),
     ("MetadataErrors", {"kafka_server_brokermetadatametrics_metadata_apply_error_count": "1x60"}),
     ("RemoteUploadLag", {"kafka_server_brokertopicmetrics_remotecopylagbytes": "11e9x60"}),
+    ("MirrorBehind", {"martlet_mirror_cut_age_seconds": "1x26 61+60x34"}),
     ("EventLoopsBusy", {"kafka_network_socketserver_networkprocessoravgidle_percent": "0.1x60"}),
     ("FileDescriptorsLow", {"process_open_fds": "80x60"}),
     ("ConsumerLag", {"martlet_consumergroup_lag_seconds": "0+60x60"}),
@@ -150,6 +152,8 @@ class WithPrometheus(PrometheusTestCase):
                 for name in re.findall(r"\b(?:kafka|martlet|process)_\w+", rule["expr"])
                 # A backup is a process of its own. test_backup.py checks that it exports these metrics.
                 if not name.startswith("martlet_backup_")
+                # test_mirror_remedies.py checks the metrics that exist only for mirrors.
+                if not name.startswith("martlet_mirror_")
                 # test_tiered_tools checks the metrics that exist only for tiered topics.
                 if "_remote" not in name
             }

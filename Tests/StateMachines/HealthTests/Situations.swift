@@ -7,6 +7,7 @@ import TextFormats
 extension Situation {
     static let all = [
         brokers, quorums, controllers, disks, partitions, clients, settings, records, remote,
+        mirrors,
     ].flatMap { $0 }
 
     static func named(_ name: String) -> Situation {

@@ -41,10 +41,14 @@ final class MirrorCoordinator {
     var confirmedCutTime = Timestamp.none
     /// The reason why a switch has not finished with the latest cut.
     var switchProblem: String?
+    /// The brokers' responses to the latest query of the loop that moves topics to their next phase.
+    private(set) var latestReports: [ClusterMirrorReport] = []
     private(set) var isClosed = false
     /// The revision that this broker's metadata must reach before the next decision.
     private var submittedRevision: Int64 = -1
     private var roundFailure: (cause: String, since: Instant)?
+    /// The failure of the latest rounds, if they could not even read the source's metadata.
+    private var sourceFailure: (cause: String, since: Instant)?
     private var unfencing: (problem: String?, retryTime: Instant) = (nil, .zero)
     private var failoverProblem: String?
     private var failoverSince: Instant?
@@ -62,6 +66,14 @@ final class MirrorCoordinator {
     }
 
     var loop: any EventLoop { manager.context.loop }
+
+    /// The reason why the source has been unreachable for longer than the grace period, or nil.
+    var sourceProblem: String? {
+        guard let sourceFailure, loop.now - sourceFailure.since >= Self.failureGracePeriod else {
+            return nil
+        }
+        return sourceFailure.cause.truncated(toBytes: 2_000)
+    }
 
     func start(reachesSource: Bool) {
         advance()
@@ -134,9 +146,13 @@ final class MirrorCoordinator {
         let next = { [self] in
             schedule(after: isBusy ? Self.busyInterval : Self.idleInterval) { $0.advance() }
         }
-        guard isBusy || topics.contains(where: \.state.phase.isCopying) else { return next() }
+        guard isBusy || topics.contains(where: \.state.phase.isCopying) else {
+            latestReports = []
+            return next()
+        }
         createOffsetsTopicIfNeeded(planner)
         manager.queryProgress(ClusterMirrorQuery(mirrorName: name)) { [self] progress in
+            latestReports = progress.reports
             if let failoverSince, loop.now - failoverSince >= Self.failureGracePeriod {
                 let group = stopping.lazy.flatMap { planner.unfinishedGroups(of: $0, progress) }
                     .first
@@ -196,11 +212,12 @@ final class MirrorCoordinator {
         }
         let mustUnfence = !planner.topicsToUnfence.isEmpty
         guard needsSource || mustUnfence || !mirror.definition.includedTopics.isEmpty else {
-            (roundFailure, following) = (nil, Following())
+            (roundFailure, sourceFailure, following) = (nil, nil, Following())
             reader.follow(nil)
             return schedule(after: Self.idleInterval) { $0.runRound() }
         }
         source.topology(ofCluster: mirror.definition.sourceClusterID) { [self] result in
+            sourceFailure = result.error.map { ($0.description, sourceFailure?.since ?? start) }
             guard let topology = result.value else { return finishRound(from: start, result.error) }
             guard !isClosed else { return }
             // A source that keeps rejecting the restoration must not stop the cuts.

@@ -9,10 +9,20 @@ extension MirrorPlanner {
     /// The largest number of problems, and of warnings, in the description of a mirror.
     private static let messagesMax = 50
 
+    /// True if all topics have failed over, and the mirror adds no further topics.
+    package var isFinished: Bool {
+        mirror.definition.includedTopics.isEmpty
+            && mirror.topics.allSatisfy { $0.state.phase == .stopped }
+    }
+
     /// Returns the description of the mirror. The description contains no property except `bootstrap.servers`.
     ///
-    /// - Parameter localTime: The present time. The coordinator has timed the cuts, so its clock takes precedence.
-    package func describe(_ progress: MirrorProgress, localTime: Timestamp)
+    /// - Parameters:
+    ///   - localTime: The present time. The coordinator has timed the cuts, so its clock takes precedence.
+    ///   - listsFailures: False to omit the failed topics from the problems. Each topic still has its failure.
+    package func describe(
+        _ progress: MirrorProgress, localTime: Timestamp, listsFailures: Bool = true
+    )
         -> ClusterMirrorResult.Mirror
     {
         let definition = mirror.definition
@@ -35,7 +45,7 @@ extension MirrorPlanner {
         var warnings = progress.reports.flatMap(\.warnings)
         if let time = cutTime, mirror.topics.contains(where: \.state.isInCut) {
             result.cutAgeMs = Self.age(of: time, at: now)
-            if now - time > max(Self.cutAgeMax, settings.cutInterval * 3) {
+            if isOverdue(time, at: now) {
                 problems.append(
                     "The newest cut is \(result.cutAgeMs / 1_000) seconds old. A failover loses the "
                         + "later records, and read_committed consumers do not see them.")
@@ -47,7 +57,9 @@ extension MirrorPlanner {
                     + "and a failover is at-least-once. Grant READ on that topic in the source.")
         }
         for (topic, described) in zip(mirror.topics, result.topics) {
-            problems += self.problems(of: topic, described, progress)
+            if listsFailures || topic.state.phase != .failed {
+                problems += self.problems(of: topic, described, now: now)
+            }
             if let upstream = topic.state.upstreamClusterIDs.first, !topic.state.phase.isDetached {
                 result.isExactlyOnce = false
                 warnings.append(
@@ -59,8 +71,12 @@ extension MirrorPlanner {
         return result
     }
 
+    private func isOverdue(_ cutTime: Timestamp, at now: Timestamp) -> Bool {
+        now - cutTime > max(Self.cutAgeMax, settings.cutInterval * 3)
+    }
+
     private func problems(
-        of topic: MirroredTopic, _ described: ClusterMirrorResult.Topic, _ progress: MirrorProgress
+        of topic: MirroredTopic, _ described: ClusterMirrorResult.Topic, now: Timestamp
     ) -> [String] {
         switch topic.state.phase {
         case .failed:
@@ -71,9 +87,18 @@ extension MirrorPlanner {
             ]
         case .stopped, .paused: return []
         case .logAlignment, .logTruncation, .mirroring, .switching, .stopping:
-            return described.partitions.filter { !$0.problem.isEmpty }.prefix(1).map {
-                "Partition \(topic.name)-\($0.index): \($0.problem)"
+            if let partition = described.partitions.first(where: { !$0.problem.isEmpty }) {
+                return ["Partition \(topic.name)-\(partition.index): \(partition.problem)"]
             }
+            // The age of the mirror's newest cut does not cover a topic that has not joined the cuts.
+            let state = topic.state
+            guard !state.isInCut, state.phase != .stopping,
+                isOverdue(mirror.cutTime(of: state), at: now)
+            else { return [] }
+            return [
+                "Topic \(topic.name) has not caught up with the source, so the newest cut does not "
+                    + "include that topic."
+            ]
         }
     }
 

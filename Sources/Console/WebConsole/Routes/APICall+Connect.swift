@@ -113,7 +113,10 @@ extension APICall {
         guard !topology.allowsOnCluster(operation) else { return }
         // The message also mentions Describe, because brokers report a user's permissions only if the user has it.
         let names =
-            operation == .alter ? "Alter permission" : "Describe and DescribeConfigs permissions"
+            operation == .alter
+            ? "Alter permission"
+            : operation == .describe
+                ? "Describe permission" : "Describe and DescribeConfigs permissions"
         throw APIError(.forbidden, "The request requires the \(names) on the cluster.")
     }
 

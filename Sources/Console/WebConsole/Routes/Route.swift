@@ -91,6 +91,7 @@ struct Route: Sendable {
         addGetRoute("quotas") { try await $0.listQuotas() }
         addGetRoute("reassignments") { try await $0.listReassignments() }
         addGetRoute("backup") { try await $0.describeBackup() }
+        addGetRoute("mirrors") { try await $0.listMirrors() }
         addGetRoute("balancer") { try await $0.describeBalancer() }
         addGetRoute("connectors") { try await $0.listConnectors() }
         addGetRoute("connector") { try await $0.describeConnector() }

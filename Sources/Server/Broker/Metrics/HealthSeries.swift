@@ -8,7 +8,8 @@ internal import RequestDispatch
 internal import ServerCore
 internal import Telemetry
 
-/// The builder of the series that show the health model's findings (decision 0360). Confined to the collector's loop.
+/// The builder of the series that show the health model's findings (decision 0360) and the progress of the cluster
+/// mirrors. Confined to the collector's loop.
 final class HealthSeries {
     private enum Part: Sendable {
         case shard(ShardObservations)
@@ -51,7 +52,10 @@ final class HealthSeries {
                 }
             }
         }
-        results.whenComplete(timeout: timeout) { [self] in done(samples(of: report(from: $0))) }
+        results.whenComplete(timeout: timeout) { [self] parts in
+            let cluster = observations(from: parts)
+            done(samples(of: HealthReport(cluster)) + cluster.mirrors.flatMap(Self.samples))
+        }
     }
 
     /// Calls `done` on another loop. It receives nil if the node has not created its control plane yet.
@@ -64,7 +68,7 @@ final class HealthSeries {
         }
     }
 
-    private func report(from parts: [Part]) -> HealthReport {
+    private func observations(from parts: [Part]) -> ClusterObservations {
         var (observed, view): ([ShardObservations], ControlPlaneObservations?) = ([], nil)
         for part in parts {
             switch part {
@@ -78,7 +82,19 @@ final class HealthSeries {
         if view == nil || observed.count < shards.count {
             cluster.topicsFailure = "an event loop did not respond"
         }
-        return HealthReport(cluster)
+        return cluster
+    }
+
+    private static func samples(of mirror: MirrorObservation) -> [MetricSample] {
+        let labels = [mirror.name.text]
+        func seconds(_ metric: MetricDefinition, _ time: Duration?) -> MetricSample? {
+            time.map { MetricSample(metric, labels, .real(Double($0.inMilliseconds) / 1_000)) }
+        }
+        return [
+            mirror.lag.map { MetricSample(MetricCatalog.mirrorLagRecords, labels, $0) },
+            seconds(MetricCatalog.mirrorLagSeconds, mirror.lagTime),
+            seconds(MetricCatalog.mirrorCutAge, mirror.cutAge),
+        ].compactMap { $0 }
     }
 
     private func samples(of report: HealthReport) -> [MetricSample] {

@@ -20,8 +20,8 @@ package final class MetricsCollector {
     /// The labels whose values contain no name that a client has chosen. A page without names has only these labels.
     private static let labelsWithoutNames: Set = [
         "acktype", "address", "check", "clientId", "clusterId", "current_state", "dir", "direction",
-        "directory", "fetcherType", "id", "limit", "listener", "logDirectory", "protocol", "reason",
-        "request", "state", "status", "subject", "threadNum", "version",
+        "directory", "fetcherType", "id", "limit", "listener", "logDirectory", "mirror", "protocol",
+        "reason", "request", "state", "status", "subject", "threadNum", "version",
     ]
 
     private let node: Node

@@ -3,6 +3,7 @@ internal import Configuration
 package import Health
 package import LogManager
 internal import LogStorage
+internal import Mirroring
 internal import Model
 package import Ports
 internal import Replicas
@@ -52,6 +53,7 @@ extension Shard {
 package struct ShardObservations: Sendable {
     let logBytes: Int64
     let tieredPartitions: [TieredPartitionStatus]
+    let mirrors: [MirrorObservation]
 
     package init(of shard: Shard) {
         let partitions = shard.context.isClosed ? [] : Array(shard.replicaManager.partitions.values)
@@ -61,6 +63,7 @@ package struct ShardObservations: Sendable {
         }
         let statuses = mayBeTiered ? DescribeLogDirsHandler.remoteLogs(of: [], in: shard) : []
         tieredPartitions = statuses.compactMap { TieredPartitionStatus($0) }
+        mirrors = shard.mirrorManager.observations
     }
 }
 
@@ -86,6 +89,7 @@ extension NodeObservations {
         }
         logBytes = shards.reduce(0) { $0 + $1.logBytes }
         tieredPartitions = shards.flatMap(\.tieredPartitions).sorted { $0.partition < $1.partition }
+        mirrors = shards.flatMap(\.mirrors)
         failingRequests = node.health.withRequestFailures { $0.failingRequests(at: loop.now) }
         failingServices = node.health.withRequestFailures { $0.failingServices(at: loop.now) }
         let settings = node.configuration.settings

@@ -20,7 +20,7 @@ package struct HealthReport: Sendable {
             cluster.unresponsiveReplicaFindings,
             cluster.underReplicationFindings, cluster.recordFindings, cluster.tieredStorageFindings,
             cluster.clientFindings, cluster.settingFindings, cluster.clockFindings,
-            cluster.missingObservationFindings,
+            cluster.mirrors.flatMap(\.findings), cluster.missingObservationFindings,
         ]
         findings = checks.flatMap { $0 }.mostSevereFirst
         verdict = HealthVerdict(findings)

@@ -62,6 +62,13 @@ package enum HealthCheck: String, CaseIterable, Sendable {
     case remoteFollow = "remote-follow"
     case remoteEnable = "remote-enable"
 
+    // Cluster mirrors.
+    case mirrorSource = "mirror-source"
+    case mirrorFailed = "mirror-failed"
+    case mirrorStalled = "mirror-stalled"
+    case mirrorPaused = "mirror-paused"
+    case mirrorLimitation = "mirror-limitation"
+
     // The parts of the cluster that could not be observed.
     case quorumUnknown = "quorum-unknown"
     case brokerUnknown = "broker-unknown"

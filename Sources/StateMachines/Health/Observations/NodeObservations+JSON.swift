@@ -12,12 +12,14 @@ extension NodeObservations {
             let services = json.elements("failingServices", FailingService.init(_:)),
             let hanging = json.elements("hangingTransactions", HangingTransaction.init(_:)),
             let slow = json.elements("slowReplicas", SlowReplica.init(_:)),
-            let tiered = json.elements("tieredPartitions", TieredPartitionStatus.init(_:))
+            let tiered = json.elements("tieredPartitions", TieredPartitionStatus.init(_:)),
+            let mirrors = json["mirrors"] == nil
+                ? [] : json.elements("mirrors", MirrorObservation.init(_:))
         else { return nil }
         self.init(id: BrokerID(id), now: now)
         (self.directories, self.certificates) = (directories, certificates)
         (failingRequests, slowReplicas, tieredPartitions) = (failing, slow, tiered)
-        (failingServices, hangingTransactions) = (services, hanging)
+        (failingServices, hangingTransactions, self.mirrors) = (services, hanging, mirrors)
         isBroker = json["isBroker"]?.bool ?? true
         logBytes = json.integer("logBytes") ?? 0
         setAside = SetAsideSummary.all(in: summary)
@@ -33,7 +35,7 @@ extension NodeObservations {
             "hangingTransactions": hangingTransactions.map(\.json),
             "slowReplicas": slowReplicas.map(\.json),
             "setAside": setAside.map(\.line).joined(separator: "\n"),
-            "tieredPartitions": tieredPartitions.map(\.wireValue),
+            "tieredPartitions": tieredPartitions.map(\.wireValue), "mirrors": mirrors.map(\.json),
         ]
     }
 }
@@ -181,7 +183,7 @@ extension JSONValue {
     /// The largest time in milliseconds that a node may send, about 35,000 years. Sums of such times cannot overflow.
     private static let millisecondsMax: Int64 = 1 << 50
 
-    fileprivate func integer(_ name: String) -> Int64? { self[name]?.number?.int64 }
+    func integer(_ name: String) -> Int64? { self[name]?.number?.int64 }
 
     private func milliseconds(_ name: String) -> Int64? {
         integer(name).map { min(max($0, 0), Self.millisecondsMax) }
@@ -194,7 +196,7 @@ extension JSONValue {
     func duration(_ name: String) -> Duration? { milliseconds(name).map { .milliseconds($0) } }
 
     /// Parses the elements of an array. Returns nil if the array is missing or an element is malformed.
-    fileprivate func elements<Element>(_ name: String, _ parse: (JSONValue) -> Element?)
+    func elements<Element>(_ name: String, _ parse: (JSONValue) -> Element?)
         -> [Element]?
     {
         guard let all = self[name]?.array else { return nil }

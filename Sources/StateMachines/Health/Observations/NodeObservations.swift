@@ -51,6 +51,7 @@ package struct NodeObservations: Hashable, Sendable {
     package var slowReplicas: [SlowReplica] = []
     package var setAside: [SetAsideSummary] = []
     package var tieredPartitions: [TieredPartitionStatus] = []
+    package var mirrors: [MirrorObservation] = []
 
     package init(id: BrokerID, now: Timestamp) { (self.id, self.now) = (id, now) }
 }

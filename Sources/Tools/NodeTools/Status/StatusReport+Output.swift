@@ -1,5 +1,6 @@
 internal import ClientRuntime
 internal import Diagnostics
+internal import InternalRecords
 internal import Model
 internal import TextFormats
 internal import ToolKit
@@ -13,7 +14,7 @@ extension StatusReport {
         let sections = [
             ["Cluster \(snapshot.cluster.clusterID): \(health.verdict.rawValue)", quorumLine]
                 + [snapshot.metadataSummary, toleranceLine].compactMap { $0 },
-            Self.lines(of: health.problems), nodeLines, partitionLines, groupLines,
+            Self.lines(of: health.problems), nodeLines, partitionLines, groupLines, mirrorLines,
             Self.lines(of: notes.filter { $0.isOf(.setAside) }),
         ]
         return Array(sections.filter { !$0.isEmpty }.joined(separator: [""])).map(
@@ -114,6 +115,24 @@ extension StatusReport {
             + Self.table(["GROUP", "STATE", "LAG"], rows)
     }
 
+    private var mirrorLines: [String] {
+        let rows = observed.mirrors.map { mirror in
+            let counts = MirrorPhase.allCases.compactMap { phase -> String? in
+                let count = mirror.progress?.topics.count { $0.phase == phase } ?? 0
+                return count == 0 ? nil : "\(count) \(phase.name)"
+            }
+            let topics = counts.isEmpty ? "none" : counts.joined(separator: ", ")
+            return [
+                mirror.name.text, mirror.progress == nil ? "unknown" : topics,
+                mirror.lag.map { String($0) } ?? "-", mirror.lagTime?.tenthsOfSeconds ?? "-",
+                mirror.cutAge?.tenthsOfSeconds ?? "-",
+            ]
+        }
+        guard !rows.isEmpty else { return [] }
+        return ["Mirrors: \(rows.count) total"]
+            + Self.table(["MIRROR", "TOPICS", "LAG", "LAG-SECONDS", "CUT-AGE-SECONDS"], rows)
+    }
+
     private static func table(_ header: [String], _ rows: [[String]]) -> [String] {
         guard !rows.isEmpty else { return [] }
         let more = rows.count > rowsMax ? ["... and \(rows.count - rowsMax) more (see --json)"] : []
@@ -134,6 +153,7 @@ extension StatusReport {
             "groupCount": groups.groups.count, "laggingGroups": laggingGroups.map(Self.json(of:)),
             "groupErrors": groups.errors, "problems": health.problems.map(\.json),
             "notes": notes.map(\.json), "toleratedFailures": toleranceJSON,
+            "mirrors": observed.mirrors.map(\.json),
         ]
     }
 

@@ -9,6 +9,7 @@ export const SECTIONS = [
   { id: 'timeline', label: 'Timeline', symbol: 'clock', shortcut: 'e', list: 'cluster/timeline' },
   { id: 'doctor', label: 'Doctor', symbol: 'pulse', shortcut: 'd', list: 'cluster/doctor' },
   { id: 'reassignments', label: 'Reassignments', symbol: 'move', shortcut: 'r', list: 'reassignments' },
+  { id: 'mirrors', label: 'Mirrors', symbol: 'copy', shortcut: 'm', list: 'mirrors' },
   {
     id: 'topics',
     label: 'Topics',

@@ -49,8 +49,12 @@ export function recordLossBadge(name, index) {
 /** True if a broker has more missing, lost or set-aside records than it lists, so that any topic may be affected. */
 export const hasUnlistedRecordLoss = () => report()?.hasUnlistedRecordLosses === true;
 
-const problemNotice = ({ problem, evidence, remedies }) =>
-  notice('warning', h('strong', problem), ` ${evidence}. `, remedyText(remedies[0]));
+/** Returns the problem, the evidence and the first remedy of a finding. */
+export function findingText({ problem, evidence, remedies }) {
+  return [h('strong', problem), ` ${evidence}. `, remedyText(remedies[0])];
+}
+
+const problemNotice = (finding) => notice('warning', findingText(finding));
 
 export const problemNotices = () => (report()?.problems ?? []).slice(0, NOTICES_MAX).map(problemNotice);
 

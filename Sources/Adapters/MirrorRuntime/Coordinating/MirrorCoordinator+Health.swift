@@ -1,0 +1,28 @@
+internal import Health
+internal import InternalRecords
+internal import Metadata
+internal import MirrorCore
+internal import Mirroring
+internal import Model
+internal import Ports
+internal import ServerCore
+
+/// The coordinator's part of the health model (decision 0440).
+extension MirrorCoordinator {
+    /// Describes the mirror without a request. The phases and the ages of the cuts come from the present metadata and
+    /// the present time, so a coordinator that no longer makes progress cannot report an earlier, healthy state.
+    ///
+    /// - Parameter own: The present report of the coordinator's shard.
+    func observe(with own: ClusterMirrorReport) -> MirrorObservation.Progress? {
+        let (context, image) = (manager.context, manager.context.image)
+        guard let mirror = image.clusterMirror(name) else { return nil }
+        let planner = MirrorPlanner(
+            mirror, in: image, settings: settings, clusterID: context.node.clusterID)
+        let progress = MirrorProgress([own] + latestReports) { image.partition($0)?.leaderEpoch }
+        var described = planner.describe(progress, localTime: loop.wallTime, listsFailures: false)
+        // After a complete failover, the problems of the coordinator's last round no longer matter.
+        guard planner.isFinished else { return .init(described, sourceFailure: sourceProblem) }
+        (described.problems, described.warnings) = ([], [])
+        return .init(described, sourceFailure: nil)
+    }
+}

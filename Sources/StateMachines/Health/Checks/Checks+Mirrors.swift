@@ -1,0 +1,129 @@
+internal import InternalRecords
+internal import Model
+
+/// The checks of a cluster mirror. The mirror's coordinator decides which conditions are problems, so these checks
+/// always agree with `martlet cluster-mirrors --describe`.
+extension MirrorObservation {
+    /// The largest number of the coordinator's messages that one finding quotes.
+    private static let messagesMax = 3
+
+    /// The findings about this mirror, with causes before their consequences.
+    package var findings: [HealthFinding] {
+        guard let progress else {
+            return [
+                HealthFinding(
+                    .warning, .brokerUnknown, "Mirror \(name) was not examined.",
+                    evidence:
+                        "its coordinator, broker \(coordinator.rawValue), has not described it",
+                    remedies: [.repeatAfterOtherFindings, .describeMirror(name)])
+            ]
+        }
+        return [
+            incompleteFailoverFinding(progress), sourceFinding(progress), failureFinding,
+            stallFinding(progress), pauseFinding, limitationFinding(progress),
+        ].compactMap { $0 }
+    }
+
+    private func topics(in phase: MirrorPhase) -> [Topic] {
+        activeTopics.filter { $0.phase == phase }
+    }
+
+    private func sourceFinding(_ progress: Progress) -> HealthFinding? {
+        guard let cause = progress.sourceFailure else { return nil }
+        return HealthFinding(
+            .warning, .mirrorSource,
+            "Mirror \(name) cannot reach its source, so it copies no records.",
+            evidence: Self.sentences([cause]) + Self.cutAgeClause(cutAge),
+            remedies: [
+                .restoreMirrorSource(at: progress.bootstrapServers), .correctMirrorProperties(name),
+                .failOver(name),
+            ]
+        ).about(partitions: activeTopics.flatMap(\.partitions))
+    }
+
+    private var failureFinding: HealthFinding? {
+        let failed = topics(in: .failed)
+        guard let first = failed.first else { return nil }
+        return HealthFinding(
+            .warning, .mirrorFailed,
+            "\(counted(failed.count, "topic")) of mirror \(name) "
+                + "\(failed.count == 1 ? "has" : "have") failed, and the mirror no longer copies "
+                + "\(abbreviatedList(failed.map(\.name))).",
+            evidence: Self.failures(of: failed),
+            remedies: [
+                .retryMirroredTopics(failed.map(\.name), of: name),
+                .failOver(name, topics: failed.map(\.name)), .copyMirroredTopicAgain(first.name),
+            ]
+        ).about(partitions: failed.flatMap(\.partitions))
+    }
+
+    /// Reports the topics whose logs ended before the cut when they failed over.
+    private func incompleteFailoverFinding(_ progress: Progress) -> HealthFinding? {
+        let incomplete = progress.topics.filter { $0.phase == .stopped && $0.failure != nil }
+        guard !incomplete.isEmpty else { return nil }
+        return HealthFinding(
+            .error, .mirrorFailed,
+            "The failover of mirror \(name) was incomplete, so records are missing from "
+                + "\(abbreviatedList(incomplete.map(\.name))).",
+            evidence: Self.failures(of: incomplete), remedies: [.acknowledgeFailover(of: name)]
+        ).about(partitions: incomplete.flatMap(\.partitions))
+    }
+
+    /// Reports every other problem of the mirror. An unreachable source already explains the problems of the copy.
+    private func stallFinding(_ progress: Progress) -> HealthFinding? {
+        let stopping = topics(in: .stopping)
+        guard stopping.isEmpty else {
+            return HealthFinding(
+                .warning, .mirrorStalled,
+                "The failover of mirror \(name) has not finished, so producers cannot write to "
+                    + "\(abbreviatedList(stopping.map(\.name))) yet.",
+                evidence: progress.problems.isEmpty
+                    ? "the replicas are ending their logs at the cut"
+                    : Self.sentences(progress.problems), remedies: [.describeMirror(name)]
+            ).about(partitions: stopping.flatMap(\.partitions))
+        }
+        guard progress.sourceFailure == nil, !progress.problems.isEmpty else { return nil }
+        return HealthFinding(
+            .warning, .mirrorStalled, "Mirror \(name) does not keep up with its source.",
+            evidence: Self.sentences(progress.problems),
+            remedies: [.describeMirror(name), .raiseMirrorThrottle(name)]
+        ).about(partitions: activeTopics.filter(\.phase.isCopying).flatMap(\.partitions))
+    }
+
+    private var pauseFinding: HealthFinding? {
+        let paused = topics(in: .paused)
+        guard !paused.isEmpty else { return nil }
+        return HealthFinding(
+            .warning, .mirrorPaused,
+            "Mirror \(name) has \(counted(paused.count, "paused topic")), whose new records a "
+                + "failover would lose.",
+            evidence: abbreviatedList(paused.map(\.name))
+                + Self.cutAgeClause(paused.compactMap(\.cutAge).max()),
+            remedies: [.resumeMirroredTopics(paused.map(\.name), of: name)]
+        ).about(partitions: paused.flatMap(\.partitions))
+    }
+
+    private func limitationFinding(_ progress: Progress) -> HealthFinding? {
+        guard !progress.warnings.isEmpty else { return nil }
+        return HealthFinding(
+            .note, .mirrorLimitation,
+            "Mirror \(name) does not copy everything, or gives a weaker guarantee.",
+            evidence: Self.sentences(progress.warnings), remedies: [.describeMirror(name)])
+    }
+
+    private static func failures(of topics: [Topic]) -> String {
+        sentences(topics.map { "Topic \($0.name): \($0.failure ?? "The cause is unknown.")" })
+    }
+
+    private static func cutAgeClause(_ age: Duration?) -> String {
+        age.map { "; the newest cut is \($0.rounded) old" } ?? ""
+    }
+
+    /// Joins the first messages into evidence, which has no final period.
+    private static func sentences(_ messages: [String]) -> String {
+        let text = messages.prefix(messagesMax).joined(separator: " ")
+        let omitted = messages.count - messagesMax
+        return (text.hasSuffix(".") ? String(text.dropLast()) : text)
+            + (omitted > 0 ? " (and \(counted(omitted, "further message")))" : "")
+    }
+}

@@ -1,0 +1,164 @@
+package import InternalRecords
+package import Model
+package import TextFormats
+
+/// A cluster mirror, as one broker of the destination observes it (decision 0440).
+///
+/// Every broker knows the mirror's name and its coordinator from the metadata. Only the coordinator adds the progress.
+package struct MirrorObservation: Hashable, Sendable {
+    /// The progress of one mirrored topic. A value is nil if it is unknown, or if the topic has failed over.
+    package struct Topic: Hashable, Sendable {
+        package let name: Identifier
+        package let phase: MirrorPhase
+        package let partitionCount: Int32
+        /// The reason why the copy has failed, or why the failover was incomplete.
+        package var failure: String?
+        /// The number of the source's offsets that the destination lacks.
+        package var lag: Int64?
+        /// The time since the destination last had all records of the source.
+        package var lagTime: Duration?
+        package var cutAge: Duration?
+    }
+
+    /// The coordinator's description of a mirror.
+    package struct Progress: Hashable, Sendable {
+        package let bootstrapServers: String
+        package var topics: [Topic] = []
+        /// The reason why the coordinator cannot reach the source.
+        package var sourceFailure: String?
+        /// The conditions that stop the copying, the cuts or a failover, except for the failures of topics.
+        package var problems: [String] = []
+        /// The conditions that weaken a guarantee.
+        package var warnings: [String] = []
+    }
+
+    package let name: Identifier
+    package let coordinator: BrokerID
+    package var progress: Progress?
+
+    package init(name: Identifier, coordinator: BrokerID, progress: Progress? = nil) {
+        (self.name, self.coordinator, self.progress) = (name, coordinator, progress)
+    }
+
+    /// The topics that have not completed a failover.
+    package var activeTopics: [Topic] { progress?.topics.filter { $0.phase != .stopped } ?? [] }
+
+    /// The sum of the topics' lags, or nil if the lag of any active topic is unknown.
+    package var lag: Int64? { activeTopics.map(\.lag).total }
+
+    /// The longest time since the destination last had all records of a topic.
+    package var lagTime: Duration? { activeTopics.compactMap(\.lagTime).max() }
+
+    /// The age of the newest cut. If the topics have different cuts, the oldest of these cuts counts.
+    package var cutAge: Duration? { activeTopics.compactMap(\.cutAge).max() }
+}
+
+extension MirrorObservation.Progress {
+    /// Summarizes the description that `martlet cluster-mirrors --describe` prints.
+    package init(_ mirror: ClusterMirrorResult.Mirror, sourceFailure: String?) {
+        self.init(bootstrapServers: mirror.bootstrapServers)
+        topics = mirror.topics.map { .init($0, isSourceReachable: sourceFailure == nil) }
+        (self.sourceFailure, problems, warnings) = (sourceFailure, mirror.problems, mirror.warnings)
+    }
+}
+
+extension MirrorObservation.Topic {
+    fileprivate init(_ topic: ClusterMirrorResult.Topic, isSourceReachable: Bool) {
+        self.init(
+            name: topic.name, phase: topic.phase,
+            partitionCount: Int32(clamping: topic.partitions.count))
+        failure = topic.failure.isEmpty ? nil : topic.failure
+        guard phase != .stopped else { return }
+        cutAge = topic.cutAgeMs < 0 ? nil : .milliseconds(topic.cutAgeMs)
+        // The last known end of an unreachable source would suggest that the destination has every record.
+        lag = isSourceReachable ? topic.partitions.map(\.lag).total : nil
+        // A partition that is not being copied had all records of the source at the time of the cut.
+        lagTime = topic.partitions.compactMap { partition -> Duration? in
+            partition.lagMs < 0 ? cutAge : .milliseconds(partition.lagMs)
+        }.max()
+    }
+
+    var partitions: [TopicPartition] { (0..<partitionCount).map { TopicPartition(name, $0) } }
+}
+
+extension [Int64?] {
+    /// The sum of these counts, or nil if the array is empty or a count is unknown.
+    fileprivate var total: Int64? {
+        guard !isEmpty, !contains(nil) else { return nil }
+        return compactMap(\.self).reduce(0) { sum, count in
+            let (result, overflow) = sum.addingReportingOverflow(count)
+            return overflow ? .max : result
+        }
+    }
+}
+
+extension ClusterObservations {
+    /// The mirrors in the order of their names, each with its coordinator's progress if that progress was observed.
+    ///
+    /// A fenced or isolated broker has stale metadata, so its observations of mirrors are ignored. A node leaves the
+    /// mirrors that other brokers coordinate to the metrics of those brokers.
+    package var mirrors: [MirrorObservation] {
+        let current = observedNodes.filter { node in
+            broker(node.id).map { !$0.isFenced && !$0.isIsolated } ?? false
+        }
+        let observed = current.flatMap(\.mirrors).filter {
+            observingNode == nil || $0.coordinator == observingNode
+        }
+        return Dictionary(observed.map { ($0.name, $0) }) { $0.progress == nil ? $1 : $0 }
+            .values.sorted { $0.name < $1.name }
+    }
+}
+
+// MARK: - JSON
+
+extension MirrorObservation {
+    /// Parses a node's observation of a mirror. Returns nil if any part is malformed.
+    init?(_ json: JSONValue) {
+        guard let name = json["name"]?.string,
+            let coordinator = json.integer("coordinator").flatMap({ Int32(exactly: $0) })
+        else { return nil }
+        self.init(name: Identifier(name), coordinator: BrokerID(coordinator))
+        guard let servers = json["bootstrapServers"]?.string else { return }
+        guard let topics = json.elements("topics", Topic.init(_:)),
+            let problems = json.elements("problems", \.string),
+            let warnings = json.elements("warnings", \.string)
+        else { return nil }
+        progress = Progress(
+            bootstrapServers: servers, topics: topics, sourceFailure: json["sourceFailure"]?.string,
+            problems: problems, warnings: warnings)
+    }
+
+    /// The mirror as a node sends it, and as `martlet status` and the console show it.
+    package var json: JSONValue {
+        [
+            "name": name, "coordinator": coordinator.rawValue,
+            "bootstrapServers": progress?.bootstrapServers, "lag": lag,
+            "lagMs": lagTime?.inMilliseconds, "cutAgeMs": cutAge?.inMilliseconds,
+            "sourceFailure": progress?.sourceFailure, "problems": progress?.problems,
+            "warnings": progress?.warnings, "topics": progress?.topics.map(\.json),
+        ]
+    }
+}
+
+extension MirrorObservation.Topic {
+    /// The largest partition count that a node may send, which bounds the lists of partitions in the findings.
+    private static let partitionCountMax: Int64 = 1_000_000
+
+    fileprivate init?(_ json: JSONValue) {
+        guard let name = json["name"]?.string,
+            let phase = MirrorPhase.allCases.first(where: { $0.name == json["state"]?.string }),
+            let count = json.integer("partitionCount"), (0...Self.partitionCountMax).contains(count)
+        else { return nil }
+        self.init(
+            name: Identifier(name), phase: phase, partitionCount: Int32(count),
+            failure: json["failure"]?.string, lag: json.integer("lag").map { max($0, 0) },
+            lagTime: json.duration("lagMs"), cutAge: json.duration("cutAgeMs"))
+    }
+
+    fileprivate var json: JSONValue {
+        [
+            "name": name, "state": phase.name, "partitionCount": partitionCount, "failure": failure,
+            "lag": lag, "lagMs": lagTime?.inMilliseconds, "cutAgeMs": cutAge?.inMilliseconds,
+        ]
+    }
+}
