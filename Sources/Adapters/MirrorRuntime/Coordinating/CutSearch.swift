@@ -18,10 +18,6 @@ final class CutSearch {
         let time: Timestamp
     }
 
-    /// `sweepsPerSearch` is the number of sweeps before each search for a cut. `sweepsMax` is the number of sweeps
-    /// after which the attempt is abandoned.
-    private static let sweepsPerSearch = 3
-    private static let sweepsMax = 36
     /// The pause before further sweeps, and before the next requests to the leaders.
     private static let pause = Duration.milliseconds(20)
     /// The attempt is abandoned if the slowest partition makes no progress for this time.
@@ -108,7 +104,9 @@ final class CutSearch {
         source.offsets(.latest, of: attempt.partitions, in: topology) { [self] ends in
             guard ends.failure == nil else { return fail(ends.failure) }
             attempt.receive(sweep: ends.values)
-            guard attempt.sweepCount % Self.sweepsPerSearch == 0 else { return listProducers() }
+            guard attempt.sweepCount % SweepHistory.sweepsPerSearch == 0 else {
+                return listProducers()
+            }
             source.confirm(topology) { [self] in $0.error == nil ? queryLeaders() : fail($0.error) }
         }
     }
@@ -136,7 +134,7 @@ final class CutSearch {
                 completion.take()?(.success(Outcome(cut: cut, offsets: offsets, time: time)))
             case .invalid(let partition): fail(partition, progress)
             case .behind(let partition): wait(for: partition, at: all[partition], progress)
-            case .undecided where attempt.sweepCount < Self.sweepsMax:
+            case .undecided where attempt.sweepCount < SweepHistory.sweepsMax:
                 loop.scheduleTimer(at: loop.now + Self.pause) { [self] in listProducers() }
             case .undecided(let partition, let producer):
                 fail(

@@ -4,10 +4,7 @@ extension BackupSession {
     /// The observations from which the session computes one restore point. `ConsistentCut` defines *sweep* and
     /// *settled*.
     struct Attempt {
-        /// The high watermarks of each partition, one per sweep.
-        var highWatermarks: [TopicPartition: [Offset]] = [:]
-        /// The producers that were settled between each sweep and the next sweep.
-        var settled: [Set<ProducerID>] = []
+        var sweeps = SweepHistory()
         /// True if a log has changed in a way that the cut cannot account for.
         var isInvalid = false
     }
@@ -46,32 +43,28 @@ extension BackupSession {
     package mutating func receive(sweep: [TopicPartition: Offset]) {
         for partition in includedPartitions {
             let position = trackers[partition]?.progress.position
-            let lowest = attempt?.highWatermarks[partition]?.last ?? position ?? .zero
-            guard let offset = sweep[partition], offset >= lowest else {
+            if attempt?.sweeps.record(sweep[partition], of: partition, copiedEnd: position) == false
+            {
                 // The high watermark is missing or has decreased. The next copy pass checks whether the log was
                 // truncated.
                 trackers[partition]?.confirmedEpoch = nil
                 attempt?.isInvalid = true
-                continue
             }
-            attempt?.highWatermarks[partition, default: []].append(offset)
         }
     }
 
     /// Receives the producers that were settled after the last sweep and before the next sweep.
-    package mutating func receive(settled: Set<ProducerID>) { attempt?.settled.append(settled) }
+    package mutating func receive(settled: Set<ProducerID>) {
+        attempt?.sweeps.record(settled: settled)
+    }
 
     /// Searches for a cut. All logs must have been fetched up to the last sweep.
     package func search(in topology: ClusterTopology) -> SearchResult {
         guard let attempt, !attempt.isInvalid else { return .invalid }
         let trackers = includedPartitions.compactMap { self.trackers[$0] }
-        let logs = trackers.map {
-            ConsistentCut.Log(
-                partition: $0.log.partition,
-                highWatermarks: attempt.highWatermarks[$0.log.partition] ?? [], runs: $0.runs)
-        }
+        let logs = trackers.map { (partition: $0.log.partition, runs: $0.runs) }
         let cut: ConsistentCut
-        do { cut = try ConsistentCut(of: logs, settled: attempt.settled) } catch {
+        do { cut = try attempt.sweeps.cut(through: logs) } catch {
             return .undecided(error.partition, error.producerID)
         }
         var candidate = Candidate()

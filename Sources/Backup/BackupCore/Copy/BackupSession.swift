@@ -238,12 +238,7 @@ package struct BackupSession {
         guard progress.position < target || tracker.confirmedEpoch != leaderEpoch else {
             return nil
         }
-        // If the leader's log ends before the copy ends, the leader cannot return the last copied batch for a
-        // comparison. Fetch at the end of the copy in that case, so that the response reveals the truncation.
-        let repeated = progress.position <= target ? tracker.comparisonOffset(in: leaderEpoch) : nil
-        return Fetch(
-            partition: partition, offset: repeated ?? progress.position,
-            lastFetchedEpoch: progress.lastEpoch, leaderEpoch: leaderEpoch)
+        return tracker.nextFetch(leaderEnd: target, leaderEpoch: leaderEpoch)
     }
 
     /// Returns true if a log may be fetched from `leader`. A response from a stale leader, or for a recreated topic,

@@ -84,6 +84,18 @@ package struct LogTracker {
     /// The transaction runs that the next cut must either include or exclude.
     package var runs: [TransactionRun] { finishedRuns + progress.openRuns }
 
+    /// Returns the next fetch from the leader in `leaderEpoch`, which repeats the last copied batch if that batch must
+    /// be compared.
+    ///
+    /// If the leader's log ends before the copy ends, the leader cannot return the last copied batch. The fetch then
+    /// starts at the end of the copy, so that the response reveals whether the leader has lost records.
+    package func nextFetch(leaderEnd: Offset, leaderEpoch: LeaderEpoch) -> BackupSession.Fetch {
+        let repeated = progress.position <= leaderEnd ? comparisonOffset(in: leaderEpoch) : nil
+        return BackupSession.Fetch(
+            partition: log.partition, offset: repeated ?? progress.position,
+            lastFetchedEpoch: progress.lastEpoch, leaderEpoch: leaderEpoch)
+    }
+
     /// Returns the cut of a log that cannot be read. The cut has all copied batches, and aborts the open transactions.
     func cutOfCopiedBatches(leaderEpoch: LeaderEpoch) -> LogCut {
         LogCut(

@@ -18,10 +18,6 @@ final class ChainWriter {
     /// that the group offsets and the topic list are recent. A round has at most `passesMax` copy passes.
     private static let shortPass = Duration.seconds(1)
     private static let passesMax = 3
-    /// `sweepsPerSearch` is the number of sweeps before each search for a cut. `sweepsMax` is the number of sweeps
-    /// after which an attempt is abandoned.
-    private static let sweepsPerSearch = 3
-    private static let sweepsMax = 36
     /// The pause before further sweeps, which gives the undecided transactions time to end.
     private static let undecidedPause = Duration.milliseconds(10)
 
@@ -299,7 +295,9 @@ final class ChainWriter {
         source.offsets(.latest, of: session.includedPartitions, in: topology) { [self] ends in
             if let error = ends.failure { return retry(after: error) }
             session.receive(sweep: ends.values)
-            guard number % Self.sweepsPerSearch == 0 else { return listProducers(after: number) }
+            guard number % SweepHistory.sweepsPerSearch == 0 else {
+                return listProducers(after: number)
+            }
             let time = loop.wallTime
             fetch(session.includedPartitions, upTo: ends.values) { [self] failure in
                 if let failure { return retry(after: failure) }
@@ -320,7 +318,7 @@ final class ChainWriter {
         case .found(let candidate):
             source.confirm(
                 topology, then: orRetry { [self] in commit(candidate, at: time, unconfirmed: $0) })
-        case .undecided where number < Self.sweepsMax:
+        case .undecided where number < SweepHistory.sweepsMax:
             schedule(at: loop.now + Self.undecidedPause) { [self] in listProducers(after: number) }
         case .undecided(let partition, let producer):
             let error = BackupError(

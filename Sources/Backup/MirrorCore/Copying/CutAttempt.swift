@@ -67,8 +67,7 @@ package struct CutAttempt {
     package var logStarts: [TopicPartition: Offset] = [:]
     package private(set) var sweepCount = 0
     private let initial: [TopicPartition: Progress]
-    private var highWatermarks: [TopicPartition: [Offset]] = [:]
-    private var settled: [Set<ProducerID>] = []
+    private var sweeps = SweepHistory()
     private var invalidPartition: TopicPartition?
 
     package init(_ progress: [TopicPartition: Progress]) {
@@ -84,17 +83,17 @@ package struct CutAttempt {
     package mutating func receive(sweep: [TopicPartition: Offset]) {
         sweepCount += 1
         for partition in partitions {
-            let lowest = highWatermarks[partition]?.last ?? initial[partition]?.position ?? .zero
-            guard let offset = sweep[partition], offset >= lowest else {
+            let position = initial[partition]?.position
+            if !sweeps.record(sweep[partition], of: partition, copiedEnd: position) {
                 invalidPartition = invalidPartition ?? partition
-                continue
             }
-            highWatermarks[partition, default: []].append(offset)
         }
     }
 
     /// Receives the producers that were settled after the last sweep and before the next sweep.
-    package mutating func receive(settled producers: Set<ProducerID>) { settled.append(producers) }
+    package mutating func receive(settled producers: Set<ProducerID>) {
+        sweeps.record(settled: producers)
+    }
 
     /// Searches for a cut. There must have been at least two sweeps.
     package func search(_ progress: [TopicPartition: Progress]) -> SearchResult {
@@ -103,16 +102,12 @@ package struct CutAttempt {
             return .invalid(partition)
         }
         let behind = partitions.first {
-            progress[$0]?.committedEnd ?? .none < highWatermarks[$0]?.last ?? .zero
+            progress[$0]?.committedEnd ?? .none < sweeps.lastHighWatermark(of: $0) ?? .zero
         }
         if let behind { return .behind(behind) }
-        let logs = partitions.map {
-            ConsistentCut.Log(
-                partition: $0, highWatermarks: highWatermarks[$0] ?? [],
-                runs: progress[$0]?.runs ?? [])
-        }
+        let logs = partitions.map { (partition: $0, runs: progress[$0]?.runs ?? []) }
         let consistent: ConsistentCut
-        do { consistent = try ConsistentCut(of: logs, settled: settled) } catch {
+        do { consistent = try sweeps.cut(through: logs) } catch {
             return .undecided(error.partition, error.producerID)
         }
         var cut = Cut(maxProducerID: progress.values.map(\.maxProducerID).max() ?? -1)

@@ -116,13 +116,7 @@ package struct PartitionCopy {
     }
 
     package func nextFetch(leaderEpoch: LeaderEpoch) -> BackupSession.Fetch {
-        // A source whose log ends before the copy cannot return the last copied batch. A fetch at the end of the copy
-        // then reveals whether that source has lost records, or only has an outdated high watermark.
-        let repeated =
-            position <= sourceEnd ?? position ? tracker.comparisonOffset(in: leaderEpoch) : nil
-        return BackupSession.Fetch(
-            partition: partition, offset: repeated ?? position, lastFetchedEpoch: lastEpoch,
-            leaderEpoch: leaderEpoch)
+        tracker.nextFetch(leaderEnd: sourceEnd ?? position, leaderEpoch: leaderEpoch)
     }
 
     /// Receives a response with a diverging epoch (KIP-320).
