@@ -104,6 +104,19 @@ struct FutureReplicaTests {
         #expect(!replica.disk.exists("/data/orders-0"))
     }
 
+    /// With syncs of 10 ms, the delays reach every step of the move, including the last sync before the swap.
+    @Test(arguments: [0, 5, 15, 25])
+    func `records that are deleted during a move stay deleted`(delayMs: Int) throws {
+        let replica = try VirtualReplica(3)
+        replica.flushers[1].latency = .milliseconds(10)
+        replica.partition.move(to: replica.directories[1])
+        replica.loop.run(.milliseconds(delayMs))
+        try replica.partition.log.advanceLogStart(to: 2)
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.directory === replica.directories[1])
+        #expect(replica.partition.log.durableLogStartOffset == 2)
+    }
+
     @Test func `a moved log does not wait for pending syncs on its old disk`() throws {
         let replica = try VirtualReplica(3)
         replica.flushers[0].latency = .hours(1)

@@ -119,6 +119,15 @@ extension PartitionLog {
         flushState.logStartChanges.append((write, previous))
     }
 
+    /// Advances the start offset of a complete copy of `source` to the start offset of `source`. Returns true if the
+    /// offset has advanced. The next flush makes the new offset durable.
+    public func inheritStartOffset(of source: PartitionLog) throws(LogError) -> Bool {
+        guard try advanceLogStart(to: source.earliestOffset) else { return false }
+        local.manifest.edit { $0.startOffset = earliestOffset }
+        if isOnDisk { try local.storeManifest(by: .nextFlush) }
+        return true
+    }
+
     // MARK: Offset gaps
 
     /// Returns true if this log, or a log from which it was copied, is known to be compacted at or above `offset`. The

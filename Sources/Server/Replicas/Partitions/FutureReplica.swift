@@ -248,6 +248,8 @@ package final class FutureReplica {
     private func catchUpAndSwap() throws(LogError) {
         let source = partition.log
         guard state == .copying else {
+            // Records can be deleted until the moment of the swap, and they must stay deleted after a power loss.
+            guard try !log.inheritStartOffset(of: source) else { return try syncBeforeSwap() }
             let left = withSourceLog { () throws(LogError) in
                 try partition.writeMoveMarker(to: directory)
                 let id = UUID.random { partition.context.node.world.entropy.next() }

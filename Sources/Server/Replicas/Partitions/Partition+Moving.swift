@@ -274,6 +274,8 @@ extension Partition {
         log.highWatermarkAdvanced(to: highWatermark)
         if isFollowing { replicaManager.followerListener?.followingBegan(self) }
         syncIfNeeded()
+        // A deletion may have been waiting for a sync of the previous log.
+        logStartBecameDurable()
         replicaManager.placement.reportDirectory(of: self)
     }
 }
