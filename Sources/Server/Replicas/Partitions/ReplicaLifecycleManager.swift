@@ -120,9 +120,17 @@ package final class ReplicaLifecycleManager {
         moveMarkers.removeAll { $0.key == key }
     }
 
-    /// Returns true if the replica's log was moved to a log directory that is offline.
-    private func isInOfflineDirectory(_ key: PartitionKey) -> Bool {
-        moveMarkers.contains { $0.key == key && replicaManager.storage.directory($0.target) == nil }
+    /// Returns true if an offline log directory may hold the replica's log, although the metadata does not assign the
+    /// replica to that directory. That is the case after a move to that directory, and after an undeletion.
+    private func mayBeInOfflineDirectory(_ key: PartitionKey, _ state: PartitionImage) -> Bool {
+        let storage = replicaManager.storage
+        if moveMarkers.contains(where: { $0.key == key && storage.directory($0.target) == nil }) {
+            return true
+        }
+        // If an undeletion has elected a replica without a log, the operator has accepted an empty partition.
+        guard storage.hasOffline, !state.reliesOnData(of: context.nodeID) else { return false }
+        return context.image.deletedTopic(key.topicID)?.partitions(on: context.nodeID)
+            .contains(key.partition) == true
     }
 
     /// Chooses the log directory for a new replica and adds the replica to that directory's count. Returns nil if the
@@ -133,7 +141,7 @@ package final class ReplicaLifecycleManager {
         -> LogDirectoryHandle?
     {
         let assignedDirectory = state.directory(on: context.nodeID) ?? .unassigned
-        if assignedDirectory != .lost, isInOfflineDirectory(key) {
+        if assignedDirectory != .lost, mayBeInOfflineDirectory(key, state) {
             context.controlPlane?.run { $0.assign(key, to: .lost) }
             return nil
         }

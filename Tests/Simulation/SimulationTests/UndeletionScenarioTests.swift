@@ -1,0 +1,41 @@
+import Metadata
+import Model
+import SimulatedIO
+import Testing
+
+@testable import Simulation
+
+@Suite("Undeletion in a simulated cluster")
+struct UndeletionScenarioTests {
+    @Test func `an undeleted replica waits for the offline log directory that has its log`() throws
+    {
+        var plan = ClusterSpec.separate(controllers: 1, brokers: 3)
+        plan.directoryCount = 2
+        plan.settings = ["auto.create.topics.enable=false"]
+        let fixture = ScenarioFixture(560, plan, partitionCount: 1)
+        let (cluster, workload, partition) = (
+            fixture.cluster, fixture.workload, fixture.topicPartition
+        )
+        let node = try fixture.followerBroker()
+        fixture.move(of: node, to: node.directories[1])
+        node.disk.deadDirectories = [node.directories[1]]
+        #expect(
+            cluster.waitUntil("the replica has left the ISR") {
+                !cluster.checker.inSync(partition).contains(node.id)
+            })
+        #expect(workload.stop())
+
+        let id = try #require(cluster.checker.key(of: partition)).topicID
+        workload.admin.deleteTopic(workload.topic)
+        cluster.time.advance(.seconds(2))
+        workload.admin.undeleteTopic(id)
+        #expect(cluster.waitUntil("the topic is undeleted") { fixture.state(of: partition) != nil })
+        cluster.time.advance(.seconds(2))
+        #expect(node.disk.directory(at: "\(node.directories[0])/\(partition)") == nil)
+
+        node.kill()
+        node.disk.recover()
+        fixture.finish()
+        #expect(node.disk.directory(at: "\(node.directories[1])/\(partition)") != nil)
+    }
+}
