@@ -308,6 +308,19 @@ struct SetAsideStorageTests {
         #expect(!test.log.health.isIncomplete)
     }
 
+    @Test(arguments: [false, true])
+    func `a partly lost batch counts as committed only if no other replica can supply it`(
+        hasOtherReplicas: Bool
+    ) throws {
+        let test = try SetAsideLog()
+        try test.log.setHasOtherReplicas(hasOtherReplicas)
+        test.disk.resize(test.places[11].path, to: test.places[11].bytes.upperBound - 5)
+        try test.restart()
+        let expected: [SetAsideImpact] = [hasOtherReplicas ? .possiblyCommitted : .committed]
+        #expect(try test.store.entries().map(\.entry.impact) == expected)
+        #expect(test.log.loss?.provenEnd == Offset(24))
+    }
+
     @Test func `recovery creates no entry for an incomplete last batch`() throws {
         let test = try SetAsideLog()
         test.removeManifest()

@@ -35,7 +35,8 @@ extension LogLoader {
                 min(point.offset, moved.first.map { $0.baseOffset - 1 } ?? point.offset))
             let tail = log.tail(
                 first..<max(first, end ?? first), copying: removed, of: segment, moving: moved)
-            let wasCommitted = isLoss || point.offset < evidence.highWatermark
+            // A replica that has other replicas fetches the records again, or reports their loss if it leads first.
+            let wasCommitted = policy != .keep && (isLoss || point.offset < evidence.highWatermark)
             let destination = try setAside(tail, wasCommitted ? .committed : .possiblyCommitted)
             for segment in moved.reversed() { try log.moveLogFile(of: segment, to: destination) }
             if !moved.isEmpty { try log.syncDestination(destination) }

@@ -347,8 +347,8 @@ package final class StartupLogLoader: Sendable {
     ) {
         let handle = open.handle
         let (report, loss) = (opened.recoveryReport, opened.health.loss)
-        // Records that recovery has set aside are already reported.
-        if report.setAside.allSatisfy({ $0.impact == .noLoss }),
+        // Records that recovery has set aside as committed are already reported.
+        if report.setAside.allSatisfy({ $0.impact != .committed }),
             loss != nil || opened.logEndOffset < contents.highWatermarks[name] ?? .zero
         {
             recordMissingOffsets(
