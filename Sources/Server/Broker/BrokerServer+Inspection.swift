@@ -215,7 +215,9 @@ extension BrokerServer {
 
 extension Partition {
     fileprivate var fingerprint: ReplicaFingerprint {
-        ReplicaFingerprint(
+        // The simulator reads this property after every loop iteration, and each access to `leader` copies its state.
+        let (leader, log) = (leader, log)
+        return ReplicaFingerprint(
             key: key, isLeader: leader != nil,
             leaderEpoch: leader?.leaderEpoch ?? follower?.leaderEpoch ?? .none,
             partitionEpoch: leader?.partitionEpoch ?? assigned.partitionEpoch,
