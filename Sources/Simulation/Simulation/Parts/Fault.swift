@@ -24,11 +24,11 @@ enum Fault: String, CaseIterable, Sendable {
     case segmentDamage
     /// A bit flips in the base offset or the leader epoch of a batch. The batch's checksum covers neither field.
     case batchHeaderDamage
-    /// A bit of a log's manifest flips, or the manifest is shortened, while the broker is down.
+    /// The manifests of some logs have a flipped bit or are shortened while the broker is down.
     case manifestDamage
     /// A bit of a journal flips, or the journal is shortened, while the broker is down.
     case journalDamage
-    /// The newest segments of a log are removed while the broker is down.
+    /// The newest segments of a log are removed or shortened while the broker is down.
     case logEndLoss
     /// Bits of a broker's transaction indexes flip while the broker is down.
     case transactionIndexDamage

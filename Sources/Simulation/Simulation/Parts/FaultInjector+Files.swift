@@ -14,45 +14,50 @@ extension FaultInjector {
         let node = cluster.pick(cluster.brokers)
         guard node.isServing else { return false }
         if fault == .logEndLoss { return loseLogEnd(on: node) }
-        let paths =
+        let candidates =
             fault == .journalDamage
             ? node.directories.map { "\($0)/\(JournalFile.name)" } : manifestPaths(on: node)
-        let path = cluster.pick(paths)
-        guard let size = node.disk.bytes(of: path)?.count, size > 0 else { return false }
-        restart(node) {
-            let position = cluster.randomInt(0...min(size, Self.damageableBytesMax) - 1)
-            if cluster.isChosen(oneIn: 2) {
-                cluster.timeline.add(
-                    "disk of node \(node.id.rawValue) flips byte \(position) of \(path)")
-                node.disk.flipBit(cluster.randomInt(0...7), ofByte: position, in: path)
-            } else {
-                shorten(path, to: cluster.pick([0, position]), on: node)
-            }
-        }
+        let existing = candidates.filter { node.disk.bytes(of: $0)?.isEmpty == false }
+        guard !existing.isEmpty else { return false }
+        let paths = cluster.shuffled(existing).prefix(cluster.randomInt(1...existing.count))
+        restart(node) { for path in paths { damage(path, on: node) } }
         return true
     }
 
-    /// Returns the possible paths of the manifests of one partition. A manifest is the only durable record of a
-    /// DeleteRecords request, so the partitions that receive such requests are excluded.
-    private func manifestPaths(on node: SimulatedNode) -> [String] {
-        let partition = cluster.pick(
-            allPartitions.filter {
-                [.zero, Offset(.max)].contains(cluster.checker.requestedStart(of: $0))
-            })
-        return node.directories.map { "\($0)/\(partition)/\(PartitionLog.manifestName)" }
+    /// Flips a bit of a file, or shortens the file.
+    private func damage(_ path: String, on node: SimulatedNode) {
+        let size = node.disk.bytes(of: path)?.count ?? 1
+        let position = cluster.randomInt(0...min(size, Self.damageableBytesMax) - 1)
+        guard cluster.isChosen(oneIn: 2) else {
+            return shorten(path, to: cluster.pick([0, position]), on: node)
+        }
+        cluster.timeline.add("disk of node \(node.id.rawValue) flips byte \(position) of \(path)")
+        node.disk.flipBit(cluster.randomInt(0...7), ofByte: position, in: path)
     }
 
-    /// Removes up to three of the newest segments of a log.
-    ///
-    /// This method shortens no segment. Recovery would set the partial batch aside as a committed record, and that
-    /// finding needs an operator even after the replica has fetched the batch again.
+    /// Returns the paths of the workloads' manifests. A manifest is the only durable record of a DeleteRecords
+    /// request, so the partitions that receive such requests are excluded.
+    private func manifestPaths(on node: SimulatedNode) -> [String] {
+        let partitions = allPartitions.filter {
+            [.zero, Offset(.max)].contains(cluster.checker.requestedStart(of: $0))
+        }
+        return partitions.flatMap { node.paths(of: $0, endingIn: PartitionLog.manifestName) }
+    }
+
+    /// Removes up to three of the newest segments of a log, and may shorten the last remaining segment.
     private func loseLogEnd(on node: SimulatedNode) -> Bool {
         let paths = node.paths(of: cluster.pick(durablePartitions), endingIn: ".log")
         guard replaced == nil, paths.count > 3 else { return false }
         replaced = node.id
         cluster.checker.exempt(node.id)
+        let removedCount = cluster.randomInt(0...3)
         restart(node) {
-            for path in paths.suffix(cluster.randomInt(1...3)) {
+            let last = paths[paths.count - removedCount - 1]
+            if removedCount == 0 || cluster.isChosen(oneIn: 2) {
+                let size = node.disk.bytes(of: last)?.count ?? 0
+                shorten(last, to: cluster.randomInt(0...size), on: node)
+            }
+            for path in paths.suffix(removedCount) {
                 cluster.timeline.add("disk of node \(node.id.rawValue) loses \(path)")
                 node.disk.remove(path)
             }
