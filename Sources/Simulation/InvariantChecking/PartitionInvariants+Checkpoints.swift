@@ -81,12 +81,23 @@ extension PartitionInvariants {
             "\(prefix), which leaves \(left) of the \(kept) bytes to retain")
     }
 
-    /// Records that DeleteRecords has succeeded for the records below `offset`.
+    /// Records that DeleteRecords has succeeded for the records below `offset`. Checks that each replica that may be
+    /// elected has applied the deletion, because few runs go on to elect a replica that has missed it.
     func recordDeletion(_ key: PartitionKey, upTo offset: Offset) {
         guard let track = partitionStates[key], let epoch = latestTenure(of: key)?.epoch,
             offset > track.deletion?.offset ?? .zero
         else { return }
         track.deletion = OffsetAndEpoch(offset: offset, epoch: epoch)
+        for node in track.candidates where !track.isExempt(node) {
+            let observations = track.observations.filter { $0.key.node == node }.values
+            guard let start = observations.map(\.logStartOffset).max(), start < offset else {
+                continue
+            }
+            violations.report(
+                .deletedRecordsStayDeleted,
+                "\(track.name): node \(node.rawValue) is in the ISR or ELR and begins at \(start.rawValue), "
+                    + "but the records below \(offset.rawValue) were deleted")
+        }
     }
 
     /// Checks that a leader does not serve the records that an earlier leader has deleted on request.
