@@ -1,12 +1,16 @@
 internal import Bytes
 internal import ClientRuntime
 internal import Model
+internal import ProducerState
 internal import SimulatedIO
 
 /// The part of a swarm run in which producers commit and abort transactions, crash, and are replaced under the same
 /// transactional ID. After the faults, each producer must commit a transaction to all partitions, and a
 /// `read_committed` consumer must have received exactly the committed transactions.
 final class TransactionWorkload: SwarmPart {
+    /// The position of the producer ID in an entry of a transaction index.
+    private static let producerIDBytes = 2...9
+
     let history: TransactionHistory
 
     private let cluster: SimulatedCluster
@@ -67,7 +71,8 @@ final class TransactionWorkload: SwarmPart {
         cluster.time.schedule(after: .milliseconds(cluster.pick([0, 500]))) { former.crash() }
     }
 
-    /// Restarts a broker after one bit of each of its transaction indexes has flipped. Many single flips are harmless.
+    /// Restarts a broker after one bit of each of its transaction indexes has flipped. Most flips hit a producer ID,
+    /// because a flip in another field usually makes the entry invalid, and the broker then needs no checksum.
     func inject(_ fault: Fault) -> Bool {
         guard fault == .transactionIndexDamage else { return false }
         let node = cluster.pick(cluster.brokers)
@@ -78,8 +83,12 @@ final class TransactionWorkload: SwarmPart {
         node.kill()
         for (path, size) in indexes {
             cluster.timeline.add("disk of node \(node.id.rawValue) flips a bit of \(path)")
-            node.disk.flipBit(
-                cluster.randomInt(0...7), ofByte: cluster.randomInt(0...size - 1), in: path)
+            var position = cluster.randomInt(0...size - 1)
+            if !cluster.isChosen(oneIn: 4) {
+                position -= position % AbortedTransaction.size
+                position += cluster.randomInt(Self.producerIDBytes)
+            }
+            node.disk.flipBit(cluster.randomInt(0...7), ofByte: position, in: path)
         }
         node.start()
         return true
