@@ -15,7 +15,8 @@ public final class SimulatedAdmin: @unchecked Sendable {
     private let host: SimulatedClientHost
     private let timeline: Timeline
     private var admin: LoopAdmin?
-    private var pendingCount = 0
+    /// The number of operations that have not completed.
+    private(set) var pendingCount = 0
     /// The number of requests sent, including retries.
     private(set) var attemptCount = 0
     /// The topics that this client has created and not deleted.

@@ -115,13 +115,15 @@ public final class Workload {
         return reader
     }
 
-    /// Requests the deletion of the records below `offset`, unless an admin operation is pending. If the request
-    /// succeeds, no later leader may serve these records.
+    /// Requests the deletion of the records below `offset`, unless `pendingMax` admin operations are pending. If
+    /// the request succeeds, no later leader may serve these records.
     func deleteRecords(
-        of partition: TopicPartition, upTo offset: Offset, onSuccess: @escaping () -> Void
+        of partition: TopicPartition, upTo offset: Offset, pendingMax: Int = 1,
+        onSuccess: @escaping () -> Void
     ) {
         let (checker, nodes) = (cluster.checker, cluster.nodes)
-        guard admin.isIdle, let leader = checker.leadership(of: partition)?.node else { return }
+        guard admin.pendingCount < pendingMax, let leader = checker.leadership(of: partition)?.node
+        else { return }
         let wasDiskFull = nodes.contains(where: \.disk.isFull)
         checker.allowDeletion(partition, upTo: offset)
         admin.deleteRecords(of: partition, upTo: offset, on: leader) {

@@ -89,13 +89,15 @@ final class RecordWorkloads: SwarmPart {
         }
     }
 
-    /// Sends a DeleteRecords request several times per second, so that some requests coincide with each fault.
+    /// Sends a DeleteRecords request several times per second, so that some requests coincide with each fault. A
+    /// request that waits for a failed leader does not delay the requests to the next leader.
     private func deleteRecordsRepeatedly(of workload: Workload, keeping kept: ClosedRange<Int>) {
         cluster.time.schedule(after: .milliseconds(cluster.randomInt(100...400))) { [weak self] in
             guard let self, !isStopped else { return }
             let partition = workload.partitions[0]
             let end = cluster.checker.committedEnd(of: partition) - Int64(cluster.randomInt(kept))
-            workload.deleteRecords(of: partition, upTo: max(end, .zero)) { [weak self] in
+            workload.deleteRecords(of: partition, upTo: max(end, .zero), pendingMax: 16) {
+                [weak self] in
                 self?.hasDeletedRecords = true
             }
             deleteRecordsRepeatedly(of: workload, keeping: kept)
