@@ -102,13 +102,17 @@ class Playground(Page):
         self.assertEqual((failed.returncode, failed.stdout), (1, ""))
         self.assertIn("Node 1 is still running", failed.stderr)
 
-    def test_martlet_up_restarts_a_node_on_a_key_press_and_keeps_data_when_its_directory_is_moved(self):
+    def up_in_terminal(self, *options):
+        """Runs `martlet up` with one node per site in a terminal.
+
+        Returns the process, the terminal, a function that waits for output, and a function that checks that the
+        terminal has its initial mode."""
         terminal, follower = pty.openpty()
         for descriptor in terminal, follower:
             self.addCleanup(os.close, descriptor)
         mode = termios.tcgetattr(follower)
         process = subprocess.Popen(
-            ["setsid", "--ctty", BINARY, "up", "--nodes", "1", "--base-port", str(BASE), "--dir", "first"],
+            ["setsid", "--ctty", BINARY, "up", "--nodes", "1", "--base-port", str(BASE), *options],
             stdin=follower,
             stdout=follower,
             stderr=follower,
@@ -124,6 +128,23 @@ class Playground(Page):
                 if select.select([terminal], [], [], 1)[0]:
                     seen += os.read(terminal, 4096).decode()
 
+        return process, terminal, expect, lambda: self.assertEqual(termios.tcgetattr(follower), mode)
+
+    def test_martlet_up_kills_and_restarts_a_site_on_a_key_press(self):
+        process, terminal, expect, _ = self.up_in_terminal("--sites", "2")
+        expect("a or b kill or restart that site")
+        os.write(terminal, b"b")
+        expect("site b: ")
+        # The request returns when the supervisor has noticed the exit, after which the key restarts the site.
+        run("up", "--dir", os.path.join(self.directory, "martlet-data"), "--kill", "b")
+        run("topics", *SERVER, "--create", "--topic", "site-a-still-runs")
+        os.write(terminal, b"b")
+        expect("site b: controller is now node 2")
+        os.write(terminal, b"q")
+        self.assertEqual(process.wait(LIMIT), 0)
+
+    def test_martlet_up_restarts_a_node_on_a_key_press_and_keeps_data_when_its_directory_is_moved(self):
+        process, terminal, expect, assert_initial_mode = self.up_in_terminal("--dir", "first")
         expect("Keys: 1 kill or restart")
         run("topics", *SERVER, "--create", "--topic", "kept")
         os.write(terminal, b"1")
@@ -132,7 +153,7 @@ class Playground(Page):
         expect("controller is now node 1")
         os.write(terminal, b"\x03")
         self.assertEqual(process.wait(LIMIT), 0)
-        self.assertEqual(termios.tcgetattr(follower), mode)
+        assert_initial_mode()
 
         shutil.move(os.path.join(self.directory, "first"), os.path.join(self.directory, "second"))
         self.up(BASE, "--nodes", "1", directory="second")
