@@ -45,7 +45,8 @@ struct SourceConventionTests {
 
     @Test func `log events and error messages of a node take their remedies from the table`() {
         let commands = ["recover-quorum", "take-over", "accept-loss", "confirm-recovery"]
-        for file in tree.sources where file.path.hasPrefix("Sources/Server/") {
+        let folders = ["Sources/Server/", "Sources/Adapters/RemoteLogClient/"]
+        for file in tree.sources where folders.contains(where: file.path.hasPrefix) {
             for word in commands + [#""remedy""#] {
                 for (number, line) in file.lines(with: word) where !line.containsBytes(of: "// ") {
                     let isFromTable = ["Remedy.", "remedies"].contains {

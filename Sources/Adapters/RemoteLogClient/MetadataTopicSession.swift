@@ -1,6 +1,7 @@
 internal import Bytes
 internal import ClientRuntime
 internal import Configuration
+internal import Health
 internal import Model
 internal import Ports
 internal import RemoteLogMetadata
@@ -214,7 +215,7 @@ final class MetadataTopicSession {
             guard result.value == true, topic.replicationFactor == 1 else { return }
             node.log.warn(
                 "remoteLogMetadataHasOneReplica",
-                ["remedy": "Add replicas to \(Self.topic) when the cluster has more brokers."])
+                ["remedy": Remedy.addReplicasLater(to: "\(Self.topic)")])
         }
     }
 

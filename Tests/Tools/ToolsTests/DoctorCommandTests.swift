@@ -7,6 +7,7 @@ import TextFormats
 @testable import ClientCore
 @testable import ClientRuntime
 @testable import Diagnostics
+@testable import Health
 @testable import NodeTools
 @testable import ToolKit
 
@@ -102,9 +103,11 @@ struct DoctorTests {
 
 @Suite("Report of martlet doctor")
 struct DoctorReportTests {
-    let warning = HealthFinding(.warning, "a", "What.", evidence: "seen", remedy: "do")
-    let error = HealthFinding(.error, "b", "Worse.", evidence: "\"seen\"", remedy: "do")
-    let note = HealthFinding(.note, "c", "Note.", evidence: "seen", remedy: "nothing")
+    let warning = HealthFinding(
+        .warning, "a", "What.", evidence: "seen", remedy: .keepingData("do"))
+    let error = HealthFinding(
+        .error, "b", "Worse.", evidence: "\"seen\"", remedy: .keepingData("do"))
+    let note = HealthFinding(.note, "c", "Note.", evidence: "seen", remedy: .keepingData("nothing"))
 
     func report(_ findings: HealthFinding...) -> DoctorReport {
         DoctorReport(findings: findings, examined: [("brokers", 3)])

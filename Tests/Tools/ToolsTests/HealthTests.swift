@@ -6,6 +6,7 @@ import Testing
 @testable import ClientRuntime
 @testable import ClientTools
 @testable import Diagnostics
+@testable import Health
 @testable import NodeTools
 @testable import ToolKit
 
@@ -165,7 +166,8 @@ struct ProbeRoundTests {
 
 @Suite("The health monitor's reporting")
 struct HealthTrackerTests {
-    let finding = HealthFinding(.error, "check", "Broken.", evidence: "seen", remedy: "repair")
+    let finding = HealthFinding(
+        .error, "check", "Broken.", evidence: "seen", remedy: .keepingData("repair"))
 
     func at(_ milliseconds: Int64) -> Instant { Instant.zero + .milliseconds(milliseconds) }
 

@@ -58,13 +58,19 @@ public struct HealthFinding: Hashable, Sendable {
         self.init(severity, id: check.rawValue, problem, evidence: evidence, remedies: remedies)
     }
 
-    /// Creates a finding about a planned migration from Apache Kafka or Kafka Connect. Its remedy must be a step of the
-    /// preparation, and must keep all data.
-    public init(
-        _ severity: Severity, _ check: String, _ problem: String, evidence: String, remedy: String
+    /// Creates a finding about a planned migration from Apache Kafka or Kafka Connect.
+    package init(
+        _ severity: Severity, _ check: String, _ problem: String, evidence: String,
+        remedies: [Remedy]
     ) {
-        self.init(
-            severity, id: check, problem, evidence: evidence, remedies: [.keepingData(remedy)])
+        self.init(severity, id: check, problem, evidence: evidence, remedies: remedies)
+    }
+
+    /// Creates a finding about a planned migration that has a single remedy.
+    package init(
+        _ severity: Severity, _ check: String, _ problem: String, evidence: String, remedy: Remedy
+    ) {
+        self.init(severity, id: check, problem, evidence: evidence, remedies: [remedy])
     }
 
     /// Returns the finding with the broker and the partitions that it concerns.

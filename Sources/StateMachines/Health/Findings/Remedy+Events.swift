@@ -44,6 +44,27 @@ extension Remedy {
         "check advertised.listeners of the unreachable broker, the network path to that address and its firewall rules"
     )
 
+    package static func addReplicasLater(to topic: String) -> Remedy {
+        keepingData("add replicas to \(topic) when the cluster has more brokers")
+    }
+
+    package static let forIncompleteRemoteIndex = [
+        keepingData(
+            "restore the objects that are named above from a copy of the bucket, and run the command again"
+        ),
+        discarding(
+            "the missing offsets and all earlier offsets",
+            "if there is no copy, delete these offsets with martlet delete-records"),
+    ]
+
+    /// - Parameter offset: The log start offset of the replica that has deleted the records.
+    package static func repeatDeletion(before offset: Offset) -> Remedy {
+        discarding(
+            "the last copies of these records",
+            "to delete them on all replicas, run martlet delete-records with the offset \(offset.rawValue)"
+        )
+    }
+
     package static let checkOtherNodes = keepingData(
         "check that the other nodes are running and that the network reaches them")
 

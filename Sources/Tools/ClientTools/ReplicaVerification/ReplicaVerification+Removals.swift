@@ -1,4 +1,5 @@
 internal import ClientRuntime
+internal import Diagnostics
 internal import Model
 internal import Platform
 internal import Records
@@ -114,8 +115,8 @@ extension ReplicaVerification {
             offsets.lowerBound < outcome.range.lowerBound
         else { return nil }
         return "replica \(replica.rawValue) serves the offsets \(offsets.lowerBound.rawValue) to "
-            + "\(offsets.upperBound.rawValue - 1), which another replica has deleted. To delete them on all "
-            + "replicas, run `martlet delete-records` with the offset \(later.range.lowerBound.rawValue)."
+            + "\(offsets.upperBound.rawValue - 1), which another replica has deleted. "
+            + Remedy.repeatDeletion(before: later.range.lowerBound).description
     }
 
     private func unexplainedStart(_ plan: PartitionTarget, _ outcome: Outcome)

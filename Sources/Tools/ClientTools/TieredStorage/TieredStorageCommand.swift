@@ -173,9 +173,7 @@ package enum TieredStorageCommand: Tool {
             print([
                 isComplete
                     ? "The index \(isDryRun ? "would cover" : "covers") all remote offsets of the cluster's topics."
-                    : "The index is still incomplete. Restore the objects that are named above from a copy of the "
-                        + "bucket, and run the command again. If there is no copy, give up these offsets and all "
-                        + "earlier offsets with martlet delete-records."
+                    : "The index is still incomplete. To fix this, \(Remedy.forIncompleteRemoteIndex.text)."
             ])
             return isComplete
         }

@@ -100,7 +100,7 @@ package enum MigrateCommand: Tool {
                     .note, "not-checked",
                     "Key stores, log directories and controller settings were not checked.",
                     evidence: "they cannot be read over the network",
-                    remedy: "run this check with --config server.properties on every node"))
+                    remedy: .checkEveryNode))
         }
         report.findings += MigrationChecks.generalNotes
         for line in arguments.isJSON ? [report.json] : report.lines { host.output.line(line) }

@@ -9,41 +9,39 @@ extension MigrationChecks {
         let name: String
         /// `error` if the node would not start or would enforce less, and `warning` if it would only lose a function.
         let severity: HealthFinding.Severity
-        let remedy: String
+        let remedy: Remedy
     }
 
-    private static let builtInAuthentication =
-        "use the built-in PLAIN, SCRAM, GSSAPI or OAUTHBEARER authentication"
-    private static let metricsEndpoint =
-        "collect the metrics from /metrics on http.listener, in Prometheus format"
+    private static let builtInAuthentication = Remedy.useBuiltIn(
+        "PLAIN, SCRAM, GSSAPI or OAUTHBEARER authentication")
     private static let plugIns =
         [
             PlugIn(
                 name: "authorizer.class.name", severity: .error,
-                remedy: "express the rules as ACLs and use StandardAuthorizer"),
+                remedy: .useStandardAuthorizer),
             PlugIn(
                 name: "principal.builder.class", severity: .error,
-                remedy: "use ssl.principal.mapping.rules or sasl.kerberos.principal.to.local.rules"),
+                remedy: .useMappingRules),
             PlugIn(
                 name: "create.topic.policy.class.name", severity: .error,
-                remedy: "remove the policy, and restrict topic creation with ACLs"),
+                remedy: .replacePolicy(for: "topic creation")),
             PlugIn(
                 name: "alter.config.policy.class.name", severity: .error,
-                remedy: "remove the policy, and restrict configuration changes with ACLs"),
+                remedy: .replacePolicy(for: "configuration changes")),
             PlugIn(
                 name: "client.quota.callback.class", severity: .error,
-                remedy: "remove the callback, and set user and client quotas with martlet configs"),
+                remedy: .replaceQuotaCallback),
             PlugIn(
                 name: "replica.selector.class", severity: .error,
-                remedy: "use RackAwareReplicaSelector, or remove the setting"),
+                remedy: .useRackAwareSelector),
             PlugIn(
                 name: "ssl.engine.factory.class", severity: .error,
-                remedy: "remove it, and provide the keys as JKS, PKCS12 or PEM files"),
+                remedy: .provideKeyFiles),
             PlugIn(
                 name: "security.providers", severity: .warning,
-                remedy: "remove it, and configure the algorithms in OpenSSL"),
-            PlugIn(name: "metric.reporters", severity: .warning, remedy: metricsEndpoint),
-            PlugIn(name: "kafka.metrics.reporters", severity: .warning, remedy: metricsEndpoint),
+                remedy: .configureOpenSSL),
+            PlugIn(name: "metric.reporters", severity: .warning, remedy: .scrapeMetrics),
+            PlugIn(name: "kafka.metrics.reporters", severity: .warning, remedy: .scrapeMetrics),
         ]
         + [
             "sasl.login.class", "sasl.login.callback.handler.class",
@@ -53,9 +51,9 @@ extension MigrationChecks {
         + [
             "group.share.dlq.manager.class.name", "group.share.persister.class.name",
             "group.streams.topology.description.plugin.class",
-        ].map { PlugIn(name: $0, severity: .warning, remedy: "use the built-in implementation") }
+        ].map { PlugIn(name: $0, severity: .warning, remedy: .useBuiltIn("implementation")) }
         + ["group.consumer.assignors", "group.share.assignors", "group.streams.assignors"].map {
-            PlugIn(name: $0, severity: .warning, remedy: "use the built-in assignors")
+            PlugIn(name: $0, severity: .warning, remedy: .useBuiltIn("assignors"))
         }
 
     /// For each plug-in setting of tiered storage, the only class that Martlet implements.
@@ -70,15 +68,13 @@ extension MigrationChecks {
         .note, "tiered-storage",
         "Only a check with --config covers the back end of tiered storage.",
         evidence: "brokers hide the values of rsm.config.*",
-        remedy: "run the check with --config on each broker, and martlet verify with --config once")
+        remedy: .checkTieredStorageOnBrokers)
 
     static func unsupportedTieredStorage(evidence: String) -> HealthFinding {
         HealthFinding(
             .error, "tiered-storage", "Martlet cannot use this configuration of tiered storage.",
             evidence: evidence,
-            remedy: "use Aiven's plug-in with its S3 or file system back end; otherwise set "
-                + "remote.log.copy.disable=true on the topics, wait until their remote segments expire, "
-                + "and disable tiered storage")
+            remedies: Remedy.forUnsupportedTieredStorage)
     }
 
     private static let keyStoreTypes: Set<String> = ["JKS", "JCEKS", "PKCS12", "PEM"]
@@ -98,8 +94,7 @@ extension MigrationChecks {
             return HealthFinding(
                 .error, "java-plug-in", "Martlet cannot load the Java class \(value).",
                 evidence: "\(origin): \(name)=\(value)",
-                remedy:
-                    "provide the values through the file, directory or environment config provider"
+                remedy: .useBuiltInProvider
             )
         }
         let setting: Setting
@@ -109,7 +104,7 @@ extension MigrationChecks {
             return HealthFinding(
                 .note, "ignored-setting", "Martlet does not know the setting \(name).",
                 evidence: origin + (hint.map { "; \($0)" } ?? ""),
-                remedy: "remove it, unless Kafka needs it after a rollback")
+                remedy: .removeUnknownSetting)
         case .known(let known): setting = known
         }
         guard let value else { return nil }
@@ -123,12 +118,12 @@ extension MigrationChecks {
             return HealthFinding(
                 .error, "configuration", "Martlet rejects the value of \(name).",
                 evidence: evidence,
-                remedy: "it must be \(error.allowed)")
+                remedy: .useValue(error.allowed))
         }
         return SettingTables.reasonForNoEffect(setting.name).map { reason in
             HealthFinding(
                 .note, "ignored-setting", "\(name) has no effect, because \(reason).",
-                evidence: evidence, remedy: "none is needed; keep the setting for a rollback")
+                evidence: evidence, remedy: .keepIgnoredSetting)
         }
     }
 
@@ -152,7 +147,7 @@ extension MigrationChecks {
             return HealthFinding(
                 .error, "key-store", "Martlet cannot read a store of type \(value).",
                 evidence: evidence,
-                remedy: "convert it with keytool -importkeystore -deststoretype PKCS12")
+                remedy: .convertKeyStore)
         }
         guard let plugIn = plugIns.first(where: { $0.name == setting }) else { return nil }
         let custom = value.split { $0 == "," || $0.isWhitespace }.filter {

@@ -15,11 +15,11 @@ enum MigrationChecks {
         HealthFinding(
             .note, "durability", "Martlet syncs to disk before it acknowledges an acks=all write.",
             evidence: "log.flush.before.ack is true by default",
-            remedy: "if the disks sync too slowly for your producers, set it to false"),
+            remedy: .disableSyncsIfSlow),
         HealthFinding(
             .note, "monitoring", "Martlet has no JMX port.",
             evidence: "it serves /metrics on http.listener, by default 127.0.0.1:9644",
-            remedy: "set http.listener and add it to your monitoring before you replace a node"),
+            remedy: .monitorHTTPListener),
     ]
 
     static func zooKeeperMode(evidence: String) -> HealthFinding {
@@ -27,7 +27,7 @@ enum MigrationChecks {
             .error, "zookeeper",
             "The cluster runs in ZooKeeper mode, and Martlet supports only KRaft.",
             evidence: evidence,
-            remedy: "migrate to KRaft with Kafka 3.9 (KIP-866), then upgrade to Kafka 4")
+            remedy: .migrateToKRaft)
     }
 
     /// Returns an error if a broker runs in ZooKeeper mode. Only a KRaft broker reports `metadata.version`.
@@ -43,13 +43,13 @@ enum MigrationChecks {
             guard !supported.contains(level) else { return nil }
             let isMetadata = name == FeatureName.metadataVersion
             let text = { isMetadata ? MetadataVersionName.text($0) : "\($0)" }
-            let remedy =
+            let remedy: Remedy =
                 if level < supported.lowerBound {
-                    "raise it with kafka-features.sh upgrade"
+                    .raiseFeatureLevel
                 } else if isMetadata {
-                    "use a newer release of Martlet, because Kafka cannot lower metadata.version"
+                    .useNewerRelease
                 } else {
-                    "lower it with kafka-features.sh downgrade, or use a newer release of Martlet"
+                    .lowerFeatureLevel
                 }
             return HealthFinding(
                 .error, isMetadata ? "metadata-version" : "feature-level",
@@ -73,7 +73,7 @@ enum MigrationChecks {
                     .warning, "kafka-version", "Replacing nodes older than Kafka 4 is not tested.",
                     evidence: StopSafety.examples(
                         old.map { "node \($0.id.rawValue): \($0.implementation.title)" }),
-                    remedy: "upgrade the cluster to Kafka 4 first"))
+                    remedy: .upgradeToKafka4))
         }
         func evidence(permanent: Bool) -> String? {
             let reasons = status.nodes.flatMap { node in
@@ -88,16 +88,14 @@ enum MigrationChecks {
                 HealthFinding(
                     .warning, "downtime", "Replacing some nodes causes downtime.",
                     evidence: evidence,
-                    remedy: "use three controllers and more replicas than min.insync.replicas, "
-                        + "or plan a maintenance window"))
+                    remedy: .avoidDowntime))
         }
         if let evidence = evidence(permanent: false) {
             findings.append(
                 HealthFinding(
                     .warning, "health", "Some nodes cannot be stopped safely now.",
                     evidence: evidence,
-                    remedy:
-                        "run martlet doctor, and start the migration when the cluster is healthy"))
+                    remedy: .migrateWhenHealthy))
         }
         return findings
     }
@@ -125,7 +123,7 @@ enum MigrationChecks {
         HealthFinding(
             .error, "message-format", "Martlet cannot read message formats v0 and v1.",
             evidence: "records from before Kafka 0.11 are in \(place)",
-            remedy: "let retention or delete-records remove them, or copy the topic to a new one")
+            remedies: Remedy.forOldMessageFormats)
     }
 
     static func notChecked(_ subject: String, _ error: ClientError, permission: String)
@@ -134,6 +132,6 @@ enum MigrationChecks {
         HealthFinding(
             .warning, "not-checked", "The \(subject) could not be checked.",
             evidence: error.description,
-            remedy: "run the check again when the cluster is healthy, as a user with \(permission)")
+            remedy: .repeatCheck("when the cluster is healthy, as a user with \(permission)"))
     }
 }

@@ -54,7 +54,7 @@ struct NodeFileInspector: Sendable {
                 HealthFinding(
                     .error, "other-cluster", "The node in \(path) belongs to another cluster.",
                     evidence: "its directories belong to \(found), the brokers to \(clusterID)",
-                    remedy: "correct --bootstrap-server or --config"))
+                    remedy: .correctCheckOptions))
         }
         findings += node.logDirectories.filter(host.fileSystem.exists).flatMap(messageFormats)
         let logDirectories = node.logDirectories.filter(host.fileSystem.exists)
@@ -74,8 +74,8 @@ struct NodeFileInspector: Sendable {
             let finding = HealthFinding(
                 .error, "configuration", "Martlet cannot resolve the settings in \(path).",
                 evidence: cause,
-                remedy:
-                    "correct the cause, and run the check with the node's user and environment variables"
+                remedy: .correctCauseAndRepeatCheck(
+                    "with the node's user and environment variables")
             )
             return (unchanged, finding)
         }
@@ -107,14 +107,14 @@ struct NodeFileInspector: Sendable {
             HealthFinding(
                 .warning, "not-checked", "A directory could not be checked completely.",
                 evidence: cause,
-                remedy: "run the check again, as the user that owns the directory")
+                remedy: .repeatCheck("as the user that owns the directory"))
         }
         guard let rejection = result.rejection else { return skipped }
         return skipped + [
             HealthFinding(
                 .error, "startup", "Martlet would refuse to start with \(path).",
                 evidence: rejection,
-                remedy: "correct the cause, and run the check with the node's KAFKA_OPTS")
+                remedy: .correctCauseAndRepeatCheck("with the node's KAFKA_OPTS"))
         ]
     }
 
@@ -131,7 +131,7 @@ struct NodeFileInspector: Sendable {
                 HealthFinding(
                     .warning, "not-checked", "The segments in \(directory) could not be checked.",
                     evidence: "\(error)",
-                    remedy: "run the check as the user that owns the directory")
+                    remedy: .repeatCheck("as the user that owns the directory"))
             ]
         }
     }
@@ -153,8 +153,7 @@ struct NodeFileInspector: Sendable {
                 return HealthFinding(
                     .error, "journal", "The logs in \(directory) may lack acknowledged records.",
                     evidence: problem,
-                    remedy:
-                        "start Martlet, wait until its replicas are in sync, and stop it with SIGTERM"
+                    remedy: .restartBeforeRollback
                 )
             }
             guard !recovery.restoredLogs.isEmpty else { return nil }
@@ -162,12 +161,12 @@ struct NodeFileInspector: Sendable {
                 .error, "journal", "Kafka would not find the newest records in \(directory).",
                 evidence:
                     "they are only in the journal: \(StopSafety.examples(recovery.restoredLogs))",
-                remedy: "run martlet storage replay-journal -c \(path)")
+                remedy: .replayJournal(of: path))
         } catch {
             return HealthFinding(
                 .warning, "not-checked", "The journal in \(directory) could not be checked.",
                 evidence: "\(error)",
-                remedy: "run the check as the user that owns the directory")
+                remedy: .repeatCheck("as the user that owns the directory"))
         }
     }
 
@@ -182,7 +181,7 @@ struct NodeFileInspector: Sendable {
             return HealthFinding(
                 .error, "directory", "This user cannot write to \(directory).",
                 evidence: error.description,
-                remedy: "run the check, and later Martlet, as the user that runs Kafka")
+                remedy: .checkAsKafkaUser)
         }
     }
 }

@@ -16,13 +16,13 @@ extension ConnectCommand {
         .note, "worker-defaults",
         "Some defaults of a Martlet worker differ from a Java worker's defaults.",
         evidence: "it listens only on 127.0.0.1, restarts failed tasks, and has no JMX port",
-        remedy: "set listeners, and read 'Differences from Kafka Connect' in docs/connect.md")
+        remedy: .reviewWorkerDefaults)
     private static let assumedWorkerNote = HealthFinding(
         .note, "not-checked",
         "The worker's own settings and its default converters were not checked.",
         evidence:
             "the check has assumed JsonConverter, no config providers and no file.connector.directories",
-        remedy: "run this check with --worker-config worker.properties")
+        remedy: .checkWorkerConfiguration)
 
     /// Checks the connectors at each given file, folder or URL. Without operands, the command checks the cluster at
     /// `--url`. The exit codes are those of `martlet migrate check`: 2 for warnings and 3 for errors.
@@ -75,7 +75,7 @@ extension ConnectCommand {
                     HealthFinding(
                         .warning, "worker-setting",
                         "A setting in \(path) would behave differently.", evidence: $0,
-                        remedy: "correct or remove the setting")
+                        remedy: .correctWorkerSetting)
                 }
                 return (configured, findings)
             } catch {
@@ -84,7 +84,7 @@ extension ConnectCommand {
                         .error, "worker-setting",
                         "A Martlet worker would refuse to start with \(path).",
                         evidence: error.description,
-                        remedy: "correct the cause, and run the check again"))
+                        remedy: .correctCauseAndRepeatCheck()))
             }
         } else {
             findings.append(Self.assumedWorkerNote)
@@ -110,7 +110,7 @@ extension ConnectCommand {
                 return ConnectorCompatibility(
                     unreadable: name, origin: cluster.url,
                     cause: "the worker has returned no configuration",
-                    remedy: "run the check again")
+                    remedy: .repeatCheck())
             }
             return ConnectorCompatibility(
                 name, origin: cluster.url, settings: settings, worker: offlineWorker)
@@ -182,6 +182,6 @@ extension ConnectCommand {
         }
         return ConnectorCompatibility(
             unreadable: fileName, origin: path, cause: cause,
-            remedy: "correct the file, or check the URL of the running cluster instead")
+            remedy: .correctFileOrCheckCluster)
     }
 }

@@ -39,7 +39,7 @@ struct ConnectorCompatibility {
     let findings: [HealthFinding]
 
     /// Creates the result for a connector whose settings could not be read.
-    init(unreadable name: String, origin: String, cause: String, remedy: String) {
+    init(unreadable name: String, origin: String, cause: String, remedy: Remedy) {
         (self.name, self.origin, className, outcome) = (name, origin, "", .unchecked)
         findings = [
             HealthFinding(
@@ -61,29 +61,27 @@ struct ConnectorCompatibility {
                 .error, "missing-plugin",
                 "Connector \(name) needs \(className), which Martlet does not have.",
                 evidence: "the class is the connector's \(setting)",
-                remedy: (setting == "connector.class" ? "" : "use a built-in plug-in instead, or ")
-                    + "keep this connector on a Java worker, which works with Martlet's brokers")
+                remedy: .keepOnJavaWorker(isConnectorClass: setting == "connector.class"))
         }
         var rejected = assessment.problems.map {
             HealthFinding(
                 .error, "invalid-setting",
                 "Connector \(name) would be rejected because of \($0.name).",
                 evidence: $0.message,
-                remedy: "correct the cause, or keep this connector on a Java worker")
+                remedy: .correctConnector)
         }
         if let fileProblem {
             rejected.append(
                 HealthFinding(
                     .error, "invalid-file", "The file of connector \(name) would be rejected.",
-                    evidence: fileProblem, remedy: "correct the file"))
+                    evidence: fileProblem, remedy: .correctConnectorFile))
         }
         let unchecked = assessment.unresolvedSettings.map {
             HealthFinding(
                 .warning, "not-checked",
                 "Connector \(name) was not fully checked, because the value of \($0) is unknown.",
                 evidence: "the setting refers to a config provider that is not defined",
-                remedy:
-                    "run the check on a worker's host, with --worker-config and the worker's environment variables"
+                remedy: .checkOnWorkerHost
             )
         }
         let differing =
@@ -91,7 +89,7 @@ struct ConnectorCompatibility {
                 HealthFinding(
                     .warning, "ignored-setting", "Connector \(name) would ignore \($0.name).",
                     evidence: $0.message,
-                    remedy: "remove the setting if the connector does not depend on it")
+                    remedy: .removeUnusedConnectorSetting)
             }
             + Self.takeoverSteps(
                 of: name, settings: settings, validSettings: assessment.validSettings)
@@ -118,7 +116,7 @@ struct ConnectorCompatibility {
                     .warning, "replication-slot",
                     "Connector \(name) needs its replication slot converted to pgoutput.",
                     evidence: "the slot uses the plug-in \(plugin)",
-                    remedy: "run martlet connect convert-slot before the takeover")
+                    remedy: .convertSlot(isCertain: true))
             ]
         }
         guard settings["plugin.name"] == nil else { return [] }
@@ -129,8 +127,7 @@ struct ConnectorCompatibility {
                 evidence:
                     "the check could not read the slot from the database, and Debezium uses decoderbufs "
                     + "if plugin.name is unset",
-                remedy:
-                    "if the connector has run before, run martlet connect convert-slot before the takeover"
+                remedy: .convertSlot(isCertain: false)
             )
         ]
     }
