@@ -657,6 +657,14 @@ class Protocol(unittest.TestCase):
         (result,) = self.connect(1).call("AlterUserScramCredentials", 0, Deletions=deletions)["Results"]
         self.assertEqual(result["ErrorCode"], UNACCEPTABLE_CREDENTIAL)
 
+    def test_removing_the_root_log_level_or_appending_to_any_logger_is_an_invalid_request(self):
+        delete, append = 1, 2
+        for name, operation in ("root", delete), ("kafka.network.SocketServer", append):
+            configs = [{"Name": name, "ConfigOperation": operation, "Value": "INFO"}]
+            resources = [{"ResourceType": 8, "ResourceName": "1", "Configs": configs}]
+            (result,) = self.connect(1).call("IncrementalAlterConfigs", 1, Resources=resources)["Responses"]
+            self.assertEqual(result["ErrorCode"], INVALID_REQUEST, name)
+
     def test_list_config_resources_filters_by_resource_type(self):
         topic = self.topic()
         run(

@@ -11,6 +11,8 @@ enum LoggerLevels {
     private static let resourceType: Int8 = 8
     /// The config source DYNAMIC_BROKER_LOGGER_CONFIG, which is reported for every level.
     private static let source: Int8 = 6
+    private static let setOperation: Int8 = 0
+    private static let deleteOperation: Int8 = 1
 
     static func describe(_ logging: Logging) -> [DescribeConfigsResponse
         .DescribeConfigsResourceResult]
@@ -79,12 +81,16 @@ enum LoggerLevels {
         let known = Set(node.logging.levels.map(\.name))
         var levels: [(name: String, level: LogLevel?)] = []
         for config in resource.configs {
+            guard [setOperation, deleteOperation].contains(config.configOperation) else {
+                throw LevelChangeError(
+                    code: .invalidRequest,
+                    reason: "Log levels support only the SET and DELETE operations.")
+            }
             guard known.contains(config.name) else {
                 throw LevelChangeError(
                     code: .invalidConfig, reason: "Logger \(config.name) does not exist!")
             }
-            switch config.configOperation {
-            case 0:
+            if config.configOperation == setOperation {
                 guard let level = LogLevel(name: config.value ?? "") else {
                     let all = LogLevel.allCases.map(\.name).joined(separator: ", ")
                     throw LevelChangeError(
@@ -94,12 +100,14 @@ enum LoggerLevels {
                             + "The valid levels are \(all).")
                 }
                 levels.append((config.name, level))
-            case 1:
-                levels.append((config.name, nil))
-            default:
+            } else if config.name == Logging.root {
                 throw LevelChangeError(
                     code: .invalidRequest,
-                    reason: "Log levels support only the SET and DELETE operations.")
+                    reason:
+                        "The level of the root logger cannot be removed. Set another level instead."
+                )
+            } else {
+                levels.append((config.name, nil))
             }
         }
         return levels
