@@ -57,7 +57,7 @@ class Platforms(unittest.TestCase):
         self.assertEqual(platform.config, setting(unit, "ExecStart").split()[-1])
         self.assertEqual(platform.data, setting(read("docker/packaging/debian/server.properties"), "log.dirs"))
         for action in "stop", "start":
-            expected = ["ssh", "kafka-2", "sudo", "systemctl", action, "martlet"]
+            expected = ["ssh", "-n", "kafka-2", "sudo", "systemctl", action, "martlet"]
             self.assertEqual(platform.calls(f"{action}_node", "2"), [expected])
         # ssh joins its arguments, and the remote shell splits them again.
         [[_, host, *words]] = platform.calls("on_node", "2", "echo", ARGUMENT)
@@ -107,3 +107,6 @@ class Platforms(unittest.TestCase):
         self.assertNotRegex(remainder, "storage format|server-start")
         call = platform.calls("on_node", "1", "echo", ARGUMENT)[-1]
         self.assertEqual((call[call.index("-c") + 1], call[-1]), (container["name"], ARGUMENT))
+        # The tools must not depend on the first pod, which may be the pod that has failed.
+        lookup = Platform("Kubernetes", kubectl="martlet-2").calls("martlet", "status")[1]
+        self.assertEqual(lookup[3:7], ["get", "pod", "stopped-2", "martlet-2"])
