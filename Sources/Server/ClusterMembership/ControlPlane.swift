@@ -41,6 +41,7 @@ package final class ControlPlane {
     package let forwarder: ForwardingManager
     package let isolationMonitor: IsolationMonitor?
     private let peerProber: PeerProber?
+    private let connectivity: ConnectivityMonitor?
     private let controllerRegistration: ControllerRegistrationManager?
     /// The log directories whose registration file is still being written. `whenPersisted` runs when all of these
     /// writes have finished.
@@ -104,6 +105,7 @@ package final class ControlPlane {
         forwarder = ForwardingManager(node: node, channel: channel, barrier: barrier)
         isolationMonitor = IsolationMonitor(node: node, shards: shards) { publisher.image }
         peerProber = PeerProber(node: node) { publisher.image }
+        connectivity = ConnectivityMonitor(node: node) { publisher.image }
         controllerRegistration = controller.map { _ in
             ControllerRegistrationManager(node: node, channel: channel) { publisher.image }
         }
@@ -135,7 +137,11 @@ package final class ControlPlane {
         stalls.start()
         isolationMonitor?.start()
         peerProber?.start()
+        connectivity?.start()
     }
+
+    /// True if this broker has lost contact to the controller, and another broker has reported that it has contact.
+    package var hasPeerWithController: Bool { connectivity?.peersWithController.isEmpty == false }
 
     /// Persists the incarnation ID and then registers the broker. Called when all logs are open.
     package func logsLoaded(after run: PreviousBrokerRun) {

@@ -39,6 +39,8 @@ package final class ClientConnection: ConnectionHandler {
     package var heartbeatSender: BrokerID?
     /// True if the fetches on this connection come from a follower.
     package var isFromFollower = false
+    /// True once the health model knows that this connection has produced or fetched records.
+    private var isRecordedAsClient = false
     package let server: RequestDispatcher
     let connection: any Connection
     /// The pending responses in request order. An element is nil while its request is in flight.
@@ -269,11 +271,21 @@ package final class ClientConnection: ConnectionHandler {
         for fetch in parkedFetches { fetch.interrupt() }
     }
 
+    /// Informs the health model of the first request that shows that a client has used an advertised address.
+    private func recordAsClient(if header: RequestHeader) {
+        let api = header.apiKey
+        guard api == .produce || api == .fetch || api == .shareFetch else { return }
+        isRecordedAsClient = true
+        guard !isFromFollower, server.listener.kind == .broker else { return }
+        server.context.node.health.recordClient(header.clientID)
+    }
+
     /// Stores the response to the request in `slot` and sends all responses that are ready.
     func complete(_ outcome: RequestOutcome, for context: RequestContext, slot: UInt64) {
         server.metrics.requestCompleted(
             context.header.apiKey, isFollower: isFromFollower && context.header.apiKey == .fetch,
             latency: connection.loop.clock - context.receivedAt, at: connection.loop.now)
+        if !isRecordedAsClient { recordAsClient(if: context.header) }
         guard !isClosed else { return }
         if let quota = context.quota {
             server.metrics.requestQuotas.record(quota, throttleTime: quota.throttleTime)

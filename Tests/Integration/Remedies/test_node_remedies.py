@@ -221,6 +221,32 @@ class Controllers(Replicated):
         self.follow(f"read the log of node {number}", by=lambda: (is_stuck.clear(), self.start(number)))
 
 
+class OnlyBroker(RemedyCase):
+    """A single node, whose advertised address no other broker can probe."""
+
+    @classmethod
+    def make_cluster(cls):
+        return Cluster(1, **SMALL)
+
+    def advertise(self, port):
+        self.restart(1, advertised_listeners=f"PLAINTEXT://127.0.0.1:{port}")
+
+    @ends("advertised-listener")
+    def test_all_views_report_the_wrong_advertised_address_of_the_only_broker(self):
+        self.advertise(self.cluster.port(9))
+        self.follow("set advertised.listeners of broker 1", by=lambda: self.advertise(self.cluster.port(1)))
+
+    @ends()
+    def test_a_client_proves_an_advertised_address_that_the_broker_itself_cannot_reach(self):
+        self.advertise(self.cluster.port(9))
+        poll(lambda: self.exported_severity("advertised-listener") == 3, "the finding in the metrics")
+        # The request arrives at the bound port, as it does through a port that a container publishes on its host.
+        with RawClient(self.cluster.port(1), timeout=TIMEOUT) as client:
+            client.call("Fetch", 12, Topics=[])
+        self.assertEqual(self.exported_severity("advertised-listener"), 0)
+        self.advertise(self.cluster.port(1))
+
+
 class ControllerProxy(StallingProxy):
     """A proxy that can close all new connections, and that can hold back the requests of broker 2."""
 

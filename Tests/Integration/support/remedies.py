@@ -21,7 +21,7 @@ TIMEOUT = 120
 RECORDS = [b"%d" % number for number in range(20)]
 # The checks that need an observer outside the nodes. The metrics of a node cannot show them.
 EXTERNAL_CHECKS = set(
-    "advertised-listener broker-down silent-broker leader-unreachable stalled-follower clock-skew cluster-id-mismatch "
+    "broker-down silent-broker leader-unreachable stalled-follower clock-skew cluster-id-mismatch "
     "quorum-disagreement metadata-divergence quorum-unknown broker-unknown controller-unknown topics-unknown".split()
 )
 
@@ -230,7 +230,5 @@ class RemedyCase(Explaining, unittest.TestCase):
 
     def exported_severity(self, check):
         running = [node for node in self.nodes.values() if node.process and node.process.poll() is None]
-        # Without a running controller, a broker cannot distinguish a lost quorum from its own isolation.
-        names = [check, "isolated-broker"] if check == "quorum-majority" else [check]
         pages = [parse(node.metrics()) for node in running]
-        return max(sum(select(page, "martlet_health_check", check=name)) for page in pages for name in names)
+        return max(sum(select(page, "martlet_health_check", check=check)) for page in pages)

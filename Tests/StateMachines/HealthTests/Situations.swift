@@ -38,6 +38,11 @@ extension Situation {
             $0.brokers[1].reachability = .otherCluster("x")
             $0.brokers[2].reachability = .otherNode
         },
+        Situation("a broker that cannot reach its own address", "error advertised-listener") {
+            guard case .observed(var node)? = $0.nodes[BrokerID(1)] else { return }
+            node.advertisedAddressFailure = "refused"
+            $0.nodes[BrokerID(1)] = NodeResponse(observations: node.json, of: node.id)
+        },
         Situation("an isolated broker", "error isolated-broker") {
             $0.brokers[1].isIsolated = true
         },

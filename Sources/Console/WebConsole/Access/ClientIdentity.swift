@@ -20,7 +20,8 @@ final class ClientIdentity: Sendable {
     init(_ configuration: ClientConfiguration, runtime: ClientRuntime, _ settings: ConsoleSettings)
     {
         var client = configuration
-        client.clientID = "martlet-console"
+        client.clientID =
+            settings.node == nil ? "martlet-console" : NodeObservations.localConsoleClientID
         let lastModified = settings.node.map { node -> @Sendable () async -> Instant in
             { await node.recentChanges().lastModified }
         }

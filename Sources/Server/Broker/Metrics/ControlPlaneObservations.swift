@@ -21,7 +21,10 @@ struct ControlPlaneObservations: Sendable {
         image = controlPlane.publisher.image
         if let description = raft.description(wallTime: loop.wallTime) {
             quorum = .described(QuorumObservation(description))
-        } else if node.health.isQuorumUnavailable || raft.electionState.leader == nil {
+        } else if !controlPlane.hasPeerWithController,
+            controlPlane.quorum.hasLastingOutage || raft.electionState.leader == nil
+        {
+            // A tool draws the same conclusion if no broker that it reaches has contact to a controller.
             quorum = .noLeader
         } else {
             quorum = .unknown(reason: "this node is not the quorum leader")

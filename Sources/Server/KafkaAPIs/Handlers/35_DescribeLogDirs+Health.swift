@@ -19,6 +19,8 @@ extension DescribeLogDirsHandler {
     /// Responds with this node's observations for the health model (decision 0360).
     static func describeHealth(_ scope: RequestScope) {
         let (context, shard) = (scope.context, scope.shard)
+        // A tool sends this request only to the advertised address.
+        shard.context.node.health.recordClient(context.header.clientID)
         let collector = ResultCollector<ShardObservations>(count: shard.peers.count) { shards in
             shard.observeNode(with: shards) { field in
                 var response = DescribeLogDirsResponse()
@@ -87,6 +89,7 @@ extension NodeObservations {
         certificates = node.boundConfiguration.securityProtocols.keys.sorted().compactMap { name in
             security.tls(of: name)?.expiresAt.map { Certificate(listener: name, expiresAt: $0) }
         }
+        advertisedAddressFailure = node.health.advertisedAddressFailure
         logBytes = shards.reduce(0) { $0 + $1.logBytes }
         tieredPartitions = shards.flatMap(\.tieredPartitions).sorted { $0.partition < $1.partition }
         mirrors = shards.flatMap(\.mirrors)

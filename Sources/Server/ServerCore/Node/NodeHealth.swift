@@ -33,6 +33,8 @@ public final class NodeHealth: Sendable {
         var metadataLoopRan: Instant?
         var dataLoopsRan: [Instant?]
         var unusableLogs: [Int: [String]] = [:]
+        var ownAddressFailure: String?
+        var hasServedClient = false
     }
 
     private struct DiskUsage {
@@ -133,6 +135,33 @@ public final class NodeHealth: Sendable {
 // MARK: - Observations for the health model
 
 extension NodeHealth {
+    /// True if a client has sent a request that clients send only to an advertised address.
+    package var hasServedClient: Bool { state.withLock { $0.hasServedClient } }
+
+    /// Records a request that clients send only to an advertised address, such as Produce or Fetch.
+    package func recordClient(_ clientID: Identifier?) {
+        guard clientID != NodeObservations.localConsoleClientID else { return }
+        state.withLock { $0.hasServedClient = true }
+    }
+
+    /// Discards the evidence that clients reach this broker, because its advertised address has changed.
+    package func forgetClients() { state.withLock { $0.hasServedClient = false } }
+
+    /// Records why this broker could not connect to its own advertised address, or nil if no such failure exists.
+    package func recordOwnAddressProbe(failure: String?) {
+        state.withLock { $0.ownAddressFailure = failure }
+    }
+
+    /// The reason why the advertised address appears to be wrong, or nil. A client that has reached the broker proves
+    /// that the address is right, as with a container whose port is published only on its host.
+    package var advertisedAddressFailure: String? {
+        state.withLock { state in
+            guard !state.hasServedClient else { return nil }
+            return state.heartbeat.isUnreachable
+                ? "the other brokers cannot connect to it" : state.ownAddressFailure
+        }
+    }
+
     /// Gives `body` exclusive access to the record of the requests and connections that keep failing.
     package func withRequestFailures<Result: Sendable>(
         _ body: (inout RequestFailureTracker) -> Result

@@ -32,7 +32,9 @@ extension SimulatedCluster {
             }
             observed.brokers[index].reachability = .reachable
             observed.brokers[index].problem = own.broker(broker.id)?.problem
-            observed.brokers[index].isIsolated = own.broker(broker.id)?.isIsolated == true
+            observed.brokers[index].isIsolated =
+                !observed.quorum.isLost
+                && (own.quorum.isLost || own.broker(broker.id)?.isIsolated == true)
             observed.nodes[broker.id] = own.nodes[broker.id]
         }
         for id in observed.dedicatedControllers { observed.nodes[id] = views[id]?.nodes[id] }

@@ -111,7 +111,16 @@ extension ClusterObservations {
     private func reachabilityFinding(_ broker: BrokerObservation) -> HealthFinding? {
         let (id, address) = (broker.id.rawValue, broker.address)
         switch broker.reachability {
-        case .reachable, .notProbed: return nil
+        case .reachable, .notProbed:
+            // A node's metrics and its console do not reach the node through its advertised address.
+            guard case .observed(let node)? = nodes[broker.id],
+                let reason = node.advertisedAddressFailure
+            else { return nil }
+            return HealthFinding(
+                .error, .advertisedListener,
+                "Broker \(id) is running, but its advertised address is unreachable, and no client has used it.",
+                evidence: "\(address): \(reason)",
+                remedies: [.advertiseReachableAddress(of: broker.id), .connectThroughPublishedPort])
         case .down(let reason):
             return HealthFinding(
                 .error, .brokerDown, "Broker \(id) is down or unreachable.",

@@ -75,6 +75,10 @@ extension Remedy {
                 + "publish or open the broker's port")
     }
 
+    static let connectThroughPublishedPort = keepingData(
+        "if only other machines reach the address, as with a container's published port, connect a client from there"
+    )
+
     static func advertiseOwnAddress(of id: BrokerID) -> Remedy {
         .keepingData(
             "correct advertised.listeners of broker \(id.rawValue); brokers that share a host need different ports"

@@ -21,6 +21,7 @@ extension NodeObservations {
         (failingRequests, slowReplicas, tieredPartitions) = (failing, slow, tiered)
         (failingServices, hangingTransactions, self.mirrors) = (services, hanging, mirrors)
         isBroker = json["isBroker"]?.bool ?? true
+        advertisedAddressFailure = json["advertisedAddressFailure"]?.string
         logBytes = json.integer("logBytes") ?? 0
         setAside = SetAsideSummary.all(in: summary)
     }
@@ -30,6 +31,7 @@ extension NodeObservations {
         [
             "id": id.rawValue, "time": now.rawValue, "isBroker": isBroker, "logBytes": logBytes,
             "directories": directories.map(\.json), "certificates": certificates.map(\.json),
+            "advertisedAddressFailure": advertisedAddressFailure,
             "failingRequests": failingRequests.map(\.json),
             "failingServices": failingServices.map(\.json),
             "hangingTransactions": hangingTransactions.map(\.json),

@@ -7,6 +7,8 @@ package struct NodeObservations: Hashable, Sendable {
     package static let tag: UInt32 = 0x4d79
     /// The tagged field with which a broker relays the observations of the dedicated controllers (decision 0405).
     package static let controllersTag: UInt32 = 0x4d7a
+    /// The client ID of a node's own console, which connects to that node without using its advertised address.
+    package static let localConsoleClientID: Identifier = "martlet-node-console"
 
     /// The certificate of a TLS listener.
     package struct Certificate: Hashable, Sendable {
@@ -45,6 +47,8 @@ package struct NodeObservations: Hashable, Sendable {
     /// The size of the node's logs in bytes. Several directories can share a file system, so all of them count.
     package var logBytes: Int64 = 0
     package var certificates: [Certificate] = []
+    /// The reason why connections to the broker's advertised address fail, as long as no client has reached the broker.
+    package var advertisedAddressFailure: String?
     package var failingRequests: [FailingRequests] = []
     package var failingServices: [FailingService] = []
     package var hangingTransactions: [HangingTransaction] = []
