@@ -180,7 +180,7 @@ class Controllers(Replicated):
             for number in 11, 12, 13, 3:
                 self.nodes[number].start()
 
-        self.follow("start or resume node 3, 11, 12, 13|start broker 3", by=start_all)
+        self.follow("start or resume nodes 3, 11, 12, 13|start broker 3", by=start_all)
         self.assert_records("orders")
 
     @ends("voter-replaced")
@@ -193,10 +193,11 @@ class Controllers(Replicated):
         self.assertIn("One more failure will stop the quorum.", found["voter-replaced"]["what"])
 
     @ends("quorum-size")
-    def test_adding_a_third_controller_ends_the_note_about_an_even_quorum(self):
+    def test_adding_a_removed_controller_again_ends_the_warning_about_two_voters(self):
         number = self.follower_controller()
         self.cluster.remove(number)
-        self.follow("run three controllers", by=lambda: self.cluster.add(number))
+        found = self.follow("add it as a voter", FILE=self.nodes[number].config)
+        self.assertEqual(found["quorum-size"]["severity"], "warning")
 
     @ends("voter-behind")
     def test_a_voter_that_does_not_catch_up_is_reported_until_it_is_repaired(self):

@@ -63,7 +63,7 @@ class BrokersDuringAFailure(unittest.TestCase):
         before = len(self.lines(survivor))
         self.cluster.nodes[second].kill()
         lost = self.wait_for_line(survivor, "quorumUnavailable", f"do not respond: {first}, {second}.")
-        self.assertIn(f"start or resume node {first}, {second}", lost)
+        self.assertIn(f"start or resume nodes {first}, {second}", lost)
         # The node starts a pre-vote about twice a second during this time.
         time.sleep(3)
         outage = [line.split(" ", 1)[1] for line in self.lines(survivor)[before:] if " quorum" in line]

@@ -100,7 +100,7 @@ class Outages(unittest.TestCase):
         for name, tool in tools.items():
             with self.subTest(tool=name):
                 is_report = name in ("doctor", "explain", "status")
-                tool.wait_for("start or resume node 2, 3", "stdout" if is_report else "stderr")
+                tool.wait_for("start or resume nodes 2, 3", "stdout" if is_report else "stderr")
                 self.assertEqual(NO_QUORUM in tool.stdout, is_report)
                 self.assertNotIn("advertised.listeners", tool.stdout + tool.stderr)
                 tool.stop()

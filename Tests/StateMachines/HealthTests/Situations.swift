@@ -103,6 +103,10 @@ extension Situation {
                 .replica(3, fetched: 100_000, logEnd: 2, caughtUp: 90_000),
             ])
         },
+        Situation("a removed voter that still runs", "warning quorum-size") {
+            $0.setVoters(
+                lastFetches: [100_000, 100_000], observers: [.replica(3, fetched: 100_000)])
+        },
         Situation("four voters", "note quorum-size") {
             $0.setVoters(lastFetches: [100_000, 100_000, 100_000, 100_000])
         },

@@ -184,7 +184,7 @@ enum ExplanationChecks {
                 topic.minInSync.map { "min.insync.replicas \($0)" },
                 last.highWatermarks[id].map { "high watermark \($0)" },
                 last.group?.offsets[id].map { "committed \($0)" }, tiered[id]?.summary,
-                tolerances[id].map { "accepts writes after \(counted($0.writes, "more failure"))" },
+                tolerances[id].map { "tolerates \(counted($0.writes, "more failure"))" },
             ]
             return "\(id): " + parts.compactMap { $0 }.joined(separator: ", ")
         }

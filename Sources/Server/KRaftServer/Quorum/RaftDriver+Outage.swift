@@ -71,14 +71,15 @@ extension RaftDriver {
     private func reportOutage() {
         outageTimer = nil
         guard let current = outage, !isStopped else { return }
-        let diagnosis =
-            missingLogDiagnosis
+        let diagnosis: QuorumOutage.Diagnosis =
+            clusterIDMismatch.map { (cause: $0, remedies: Remedy.forClusterIDMismatch) }
+            ?? missingLogDiagnosis
             ?? current.diagnosis(
                 voters: raft.voters.voters.map(\.key.id), own: raft.configuration.id)
         node.log.warn(
             "quorumUnavailable",
             [
-                "duration": loop.now - current.since, "cause": clusterIDMismatch ?? diagnosis.cause,
+                "duration": loop.now - current.since, "cause": diagnosis.cause,
                 "remedy": diagnosis.remedies.text,
             ])
         // A broker's readiness depends on its lease instead. A voter still knows the last leader during an outage.

@@ -175,6 +175,7 @@ final class HealthOracle {
             let problems = cluster.observeHealth().map { HealthReport($0).problems }
             let unexpected = problems?.filter { finding in
                 if finding.isOf(.voterReplaced) { return !hasReplacedVoter }
+                if finding.isOf(.quorumSize) { return voters.count != 2 }
                 guard finding.isOf(.setAside, .lostRecords) else { return true }
                 return !finding.partitions.allSatisfy {
                     partitionsWithLostRecords.contains($0) || mayHaveLostRecords($0)

@@ -105,8 +105,25 @@ extension ClusterObservations {
                     + "\(active.highWatermark.rawValue); \(tally)",
                 remedies: [.readLog(of: voter.id)])
         }
-        guard count == 1 || count.isMultiple(of: 2) else { return findings }
-        return findings + [
+        return findings + sizeFindings(of: active, tally: tally)
+    }
+
+    /// Reports a quorum of one voter or of an even number of voters.
+    private func sizeFindings(of quorum: QuorumObservation, tally: String) -> [HealthFinding] {
+        let count = quorum.voters.count
+        let observers = quorum.fetchingObservers
+        // A quorum has two voters and further nodes when an operator has removed a voter and has not added it again.
+        if count == 2, !observers.isEmpty {
+            return [
+                HealthFinding(
+                    .warning, .quorumSize,
+                    "The quorum has only two voters, so the failure of either voter stops it.",
+                    evidence: "\(tally); these nodes are observers: \(brokerIDList(observers))",
+                    remedies: [.addVoter, .resizeQuorum(from: count)])
+            ]
+        }
+        guard count == 1 || count.isMultiple(of: 2) else { return [] }
+        return [
             HealthFinding(
                 .note, .quorumSize,
                 count == 1

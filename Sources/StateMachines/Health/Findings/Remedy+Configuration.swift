@@ -42,7 +42,8 @@ extension Remedy {
     package static func formatDirectories(of file: String? = nil) -> Remedy {
         .keepingData(
             "if the node or the disk is new, format the directory with the ID that martlet cluster cluster-id "
-                + "prints, or for a new cluster with an ID from martlet storage random-uuid",
+                + "prints, or for a new cluster with an ID from martlet storage random-uuid; a controller of an "
+                + "existing dynamic quorum also needs --no-initial-controllers, and must not use --standalone",
             run: "martlet storage format -t CLUSTER_ID --ignore-formatted "
                 + Identifier(file ?? "FILE").formattedAsShellOption("config"))
     }

@@ -2,6 +2,11 @@ package import Model
 
 /// The remedies for nodes, the quorum and disks.
 extension Remedy {
+    /// Returns the IDs with their noun, such as `node 1` or `nodes 2, 3`.
+    private static func nodeList(_ ids: [BrokerID]) -> String {
+        (ids.count == 1 ? "node " : "nodes ") + brokerIDList(ids)
+    }
+
     // MARK: Processes
 
     static func startBrokers(_ ids: [BrokerID]) -> Remedy {
@@ -17,8 +22,11 @@ extension Remedy {
 
     static func examineRunningNodes(_ ids: [BrokerID]) -> Remedy {
         .keepingData(
-            "node \(brokerIDList(ids)) is running, so fix its other findings, or read its log and check its "
-                + "disks and its network path to the other nodes")
+            ids.count == 1
+                ? "\(nodeList(ids)) is running, so fix its other findings, or read its log and check its disks "
+                    + "and its network path to the other nodes"
+                : "\(nodeList(ids)) are running, so fix their other findings, or read their logs and check their "
+                    + "disks and their network paths to the other nodes")
     }
 
     static func restartFrozenBrokers(_ ids: [BrokerID]) -> Remedy {
@@ -54,7 +62,8 @@ extension Remedy {
         + "quorumUnavailable events in its log"
 
     package static let resumeFrozenServers = keepingData(
-        "resume or restart the broker's process, or list more brokers in --bootstrap-server; \(quorumHint)"
+        "check that the port is a broker's listener and not its HTTP port, resume or restart the broker's process, "
+            + "or list more brokers in --bootstrap-server; \(quorumHint)"
     )
 
     /// - Parameter wasAccepted: True if a server has accepted the connection, so that security settings may be wrong.
@@ -160,7 +169,7 @@ extension Remedy {
         let action =
             ids.isEmpty
             ? "start the controllers that are down, or restore the network to them"
-            : "start or resume node \(brokerIDList(ids)) and any other controller that is down"
+            : "start or resume \(nodeList(ids)) and any other controller that is down"
         return .keepingData(
             "\(action); a majority of the controllers must run and reach each other")
     }
@@ -177,6 +186,19 @@ extension Remedy {
                 + "--controller-directory-id=\(oldDirectory) && "
                 + "martlet metadata-quorum --command-config FILE add-controller")
     }
+
+    static let addVoter = keepingData(
+        "if an observer is a controller, add it as a voter, with the file of that node on its machine",
+        run: "martlet metadata-quorum --command-config FILE add-controller")
+
+    package static let forClusterIDMismatch = [
+        keepingData(
+            "if the address belongs to another cluster, correct the addresses of the controllers"),
+        discarding(
+            "the data of that node",
+            "if a new node was formatted with a wrong cluster ID, stop it, empty its directories, and format them "
+                + "with the ID that martlet cluster cluster-id prints"),
+    ]
 
     package static func resizeQuorum(from count: Int) -> Remedy {
         .keepingData(

@@ -90,6 +90,11 @@ package struct QuorumObservation: Sendable {
         return voters.filter { $0.id != leader && !isFetching($0) }.map(\.id)
     }
 
+    /// The nodes that have fetched recently and that are not voters.
+    var fetchingObservers: Set<BrokerID> {
+        Set(observers.filter(isFetching).map(\.id)).subtracting(voters.map(\.id))
+    }
+
     /// The voters that are fetching, but have been behind the high watermark for too long.
     package var laggingVoters: [Replica] {
         voters.filter {

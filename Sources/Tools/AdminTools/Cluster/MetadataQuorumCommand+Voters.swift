@@ -27,13 +27,26 @@ extension MetadataQuorumCommand {
             .joined(separator: ", ")
         let admin = try await host.admin(arguments)
         if !arguments.has("dry-run") {
-            try await requireSuccess(
-                await admin.addVoter(
+            do {
+                try await admin.addVoter(
                     newController.id, directory: newController.directory,
-                    endpoints: newController.endpoints))
+                    endpoints: newController.endpoints)
+            } catch {
+                throw .failed(error.description + advice(afterFailedAddition: error))
+            }
         }
         host.output.line((arguments.has("dry-run") ? "DRY RUN of adding " : "Added ") + line)
         await admin.close()
+    }
+
+    private static func advice(afterFailedAddition error: ClientError) -> String {
+        if case .rejected(.duplicateVoter, _) = error {
+            return
+                "\nIf the node has a new disk, first remove its former voter. martlet doctor prints that command."
+        }
+        guard case .rejected(.requestTimedOut, _) = error else { return "" }
+        return
+            "\nA controller that has just started needs a moment to catch up. Run the command again."
     }
 
     private static func newController(

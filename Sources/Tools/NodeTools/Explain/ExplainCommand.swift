@@ -34,8 +34,10 @@ package enum ExplainCommand: Tool {
             throw invalidSubcommand(words.first)
         }
         guard words.count == 2, let subject = Explanation.Subject(kind: kind, name: words[1]) else {
-            let example = kind == "partition" ? ", such as orders-0" : ""
-            throw .usage("The name of a \(kind) must follow '\(kind)'\(example).")
+            throw .usage(
+                kind == "partition"
+                    ? "A topic's name and a partition number must follow 'partition', such as orders-0."
+                    : "The name of a \(kind) must follow '\(kind)'.")
         }
         let observation = try arguments.number("observe", in: 1...3_600).map { (seconds: Int64) in
             Duration.seconds(seconds)
