@@ -172,7 +172,8 @@ class BoundaryValues(unittest.TestCase):
             for name in ("first", "second")
         ]
         self.assertEqual([schemas.error_codes(each) for each in responses], [set(), {THROTTLING_QUOTA_EXCEEDED}])
-        self.assertEqual(responses[1]["ThrottleTimeMs"], 2**31 - 1)
+        # As in Kafka, the request that exhausts the quota is not throttled.
+        self.assertEqual([each["ThrottleTimeMs"] for each in responses], [0, 2**31 - 1])
 
     def test_altering_an_unknown_topic_with_a_maximum_length_name_returns_an_error_response(self):
         self.assertEqual(self.alter_topic(LONG_NAME, "retention.ms", "1"), {3})

@@ -13,7 +13,7 @@ internal import Wire
 ///
 /// Request versions that support THROTTLING_QUOTA_EXCEEDED fail with that error when the quota is exhausted. Older
 /// versions succeed and receive a throttle time.
-struct ControllerMutationQuota {
+final class ControllerMutationQuota {
     let isStrict: Bool
     private let quotas: ClientQuotaManager
     private let key: ClientQuotaManager.Key
@@ -21,11 +21,13 @@ struct ControllerMutationQuota {
     private let burstSeconds: Double
     /// The time at which the request is charged to the quota.
     private let now: Instant
+    /// True if the quota has rejected a mutation of the request.
+    private var hasRejected = false
 
     /// Looks up the client's controller mutation quota. Returns nil if no quota applies to the client.
     ///
     /// - Parameter version: The first request version that supports THROTTLING_QUOTA_EXCEEDED.
-    init?(
+    convenience init?(
         of context: RequestContext, _ node: Node, _ driver: ControllerDriver,
         strictFrom version: Int16
     ) {
@@ -58,13 +60,16 @@ struct ControllerMutationQuota {
 
     /// Charges `partitions` to the quota. Returns false, without charging, if the quota is strict and already exceeded.
     func allows(_ partitions: Int) -> Bool {
-        guard !isStrict || throttleTime == .zero else { return false }
+        guard !isStrict || consume(0) == .zero else {
+            hasRejected = true
+            return false
+        }
         _ = consume(Double(partitions))
         return true
     }
 
-    /// The client's current throttle time.
-    var throttleTime: Duration { consume(0) }
+    /// The throttle time of the response. A strict quota throttles only a request of which it has rejected a mutation.
+    var throttleTime: Duration { isStrict && !hasRejected ? .zero : consume(0) }
 
     private func consume(_ partitions: Double) -> Duration {
         quotas.consume(partitions, of: key, rate: rate, burstSeconds: burstSeconds, at: now)
