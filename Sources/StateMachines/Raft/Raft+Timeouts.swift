@@ -5,6 +5,13 @@ public import Model
 /// Timeouts only ever become longer than configured. Broker leases rely on that: a follower never campaigns sooner
 /// than the configured fetch timeout allows.
 extension Raft {
+    /// Returns true if this node follows a leader from which it has not fetched within the fetch timeout. An observer
+    /// stays in that state until it discovers another leader.
+    public func hasFetchTimedOut(at now: Instant) -> Bool {
+        guard case .follower(let state) = role else { return false }
+        return state.fetchDeadline <= now
+    }
+
     /// The time currently added to the configured timeouts. Zero in a healthy quorum.
     public var timeoutExtension: Duration { backoff.timeoutExtension }
 

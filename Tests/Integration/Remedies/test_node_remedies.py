@@ -243,8 +243,8 @@ class OnlyBroker(RemedyCase):
         poll(lambda: self.exported_severity("advertised-listener") == 3, "the finding in the metrics")
         # The request arrives at the bound port, as it does through a port that a container publishes on its host.
         with RawClient(self.cluster.port(1), timeout=TIMEOUT) as client:
-            client.call("Fetch", 12, Topics=[])
-        self.assertEqual(self.exported_severity("advertised-listener"), 0)
+            client.call("Fetch", 12, ReplicaId=-1, Topics=[])
+        poll(lambda: self.exported_severity("advertised-listener") == 0, "the end of the finding")
         self.advertise(self.cluster.port(1))
 
 

@@ -19,19 +19,20 @@ struct ControlPlaneObservations: Sendable {
     init(of controlPlane: ControlPlane, _ node: Node) {
         let (raft, loop) = (controlPlane.quorum.raft, controlPlane.loop)
         image = controlPlane.publisher.image
+        // The lease lapses briefly during a controller failover, so the check allows one second.
+        hasCurrentMetadata =
+            raft.isLeader || node.isOpen && node.lease.isRenewing(at: loop.now - .seconds(1))
+        let reachesNoLeader =
+            controlPlane.quorum.hasLastingOutage || raft.electionState.leader == nil
+            || !hasCurrentMetadata && raft.hasFetchTimedOut(at: loop.now)
         if let description = raft.description(wallTime: loop.wallTime) {
             quorum = .described(QuorumObservation(description))
-        } else if !controlPlane.hasPeerWithController,
-            controlPlane.quorum.hasLastingOutage || raft.electionState.leader == nil
-        {
+        } else if reachesNoLeader, !controlPlane.hasPeerWithController {
             // A tool draws the same conclusion if no broker that it reaches has contact to a controller.
             quorum = .noLeader
         } else {
             quorum = .unknown(reason: "this node is not the quorum leader")
         }
-        // The lease lapses briefly during a controller failover, so the check allows one second.
-        hasCurrentMetadata =
-            raft.isLeader || node.isOpen && node.lease.isRenewing(at: loop.now - .seconds(1))
     }
 }
 
