@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Health
 internal import Metadata
 internal import Model
 internal import Ports
@@ -216,6 +217,13 @@ final class TransactionMarkerSender {
                     "id": first.transaction.order.id, "partition": first.partition,
                     "markers": markers.count, "cause": cause.name,
                 ])
+            // No client receives an error, although read_committed consumers and the producer cannot continue.
+            let (text, now) = (
+                "writing transaction markers fails with \(cause.name)", context.loop.now
+            )
+            context.node.health.withRequestFailures {
+                $0.recordFailure(of: .coordinator, cause: text, at: now)
+            }
         }
         let backoff = Self.backoffMin.doubled(most, upTo: Self.backoffMax)
         let again = markers.map { marker in

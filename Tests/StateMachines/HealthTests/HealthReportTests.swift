@@ -55,6 +55,14 @@ struct HealthReportTests {
         }
     }
 
+    @Test func `the only remedy for a full metadata directory is a larger disk`() {
+        var directory = DirectoryObservation(path: "/metadata", state: .full)
+        directory.isMetadataOnly = true
+        var node = NodeObservations(id: BrokerID(1), now: Timestamp(0))
+        node.directories = [directory]
+        #expect(NodeObservations(node.json)?.diskFindings().flatMap(\.remedies) == [.enlargeDisk])
+    }
+
     @Test func `a risk has the date at which it becomes a failure`() {
         for (name, hours) in [
             ("a certificate with 13 days left", 312), ("a disk that fills within hours", 5),

@@ -313,6 +313,9 @@ extension Situation {
         Situation("an old failed read", "note remote-read") {
             $0.failRemote("read", ageMs: 400_000)
         },
+        Situation("an object that has long been missing", "error remote-read") {
+            $0.failRemote("read", cause: "missing-object", ageMs: 400_000)
+        },
         Situation("a failed deletion", "warning remote-delete") { $0.failRemote("delete") },
         Situation("a leader cannot start", "error remote-lead") { $0.failRemote("lead") },
         Situation("lost producer snapshots", "error remote-restore") { $0.failRemote("restore") },

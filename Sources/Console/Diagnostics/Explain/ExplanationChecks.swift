@@ -147,9 +147,10 @@ enum ExplanationChecks {
             evidence:
                 "\(details); \(producer) is in state \(transaction.state)\(age), with a timeout of "
                 + transaction.timeout.rounded,
-            remedies: [
-                .letApplicationCommit(within: remaining), .terminateTransaction(transaction.id),
-            ])
+            // The application has already ended a transaction in the state PrepareCommit or PrepareAbort.
+            remedies: transaction.state.hasPrefix("Prepare")
+                ? [.letCoordinatorFinish]
+                : [.letApplicationCommit(within: remaining), .terminateTransaction(transaction.id)])
     }
 
     // MARK: Observations

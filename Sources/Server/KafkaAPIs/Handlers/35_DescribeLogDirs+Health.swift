@@ -81,6 +81,7 @@ extension NodeObservations {
             let handle = storage.directories.first { $0.path == path }
             var directory = node.health.directory(at: path, now: loop.now)
             directory.path = node.world.absolutePath(path)
+            directory.isMetadataOnly = !node.configuration.logDirectories.contains(path)
             if handle?.isFull == true { directory.state = .full }
             if handle?.isOffline == true { directory.state = .offline }
             return directory

@@ -39,6 +39,16 @@ package final class RequestMonitor: Sendable {
         .coordinatorNotAvailable, .coordinatorLoadInProgress,
     ]
 
+    /// The APIs that fail with UNKNOWN_SERVER_ERROR if a coordinator cannot write the records of a group.
+    private static let groupAPIs: Set<ApiKey> = [
+        .joinGroup, .syncGroup, .offsetCommit, .consumerGroupHeartbeat, .shareGroupHeartbeat,
+        .streamsGroupHeartbeat,
+    ]
+
+    private static func isCoordinatorFailure(_ error: ErrorCode, of api: ApiKey) -> Bool {
+        coordinatorErrors.contains(error) || error == .unknownServerError && groupAPIs.contains(api)
+    }
+
     private let log: Log
     private let health: NodeHealth
     private let isAuditEnabled: Bool
@@ -63,7 +73,8 @@ package final class RequestMonitor: Sendable {
         if isAuditEnabled, AuditedActions.covers(api) { audit(request(), errors: errors) }
         guard let errors, errors.count > 0, !isFromNode else { return }
         let request = request()
-        if let entry = errors.entries.first(where: { Self.coordinatorErrors.contains($0.code) }) {
+        if let entry = errors.entries.first(where: { Self.isCoordinatorFailure($0.code, of: api) })
+        {
             // The cause omits the name of the group or the transaction, which not every user may describe.
             health.withRequestFailures {
                 $0.recordFailure(
@@ -136,7 +147,8 @@ package final class RequestMonitor: Sendable {
     /// Returns the cause of an error whose response has no message, or nil if the error's name states the cause.
     private static func usualCause(of error: ErrorCode) -> String? {
         switch error {
-        case .kafkaStorageError: "The partition's log directory is full, stalled or offline."
+        case .kafkaStorageError:
+            "The partition's log directory is full, stalled or offline, or a local or remote segment is unreadable."
         case .notEnoughReplicas, .notEnoughReplicasAfterAppend:
             "The partition has fewer in-sync replicas than min.insync.replicas."
         case .notLeaderOrFollower, .leaderNotAvailable:

@@ -40,7 +40,8 @@ extension NodeObservations {
             guard failing.kind != .coordinator else {
                 return HealthFinding(
                     .error, .coordinatorFailing,
-                    "Clients of broker \(id.rawValue) keep finding no coordinator for a group or a transaction.",
+                    "Groups or transactions keep failing on broker \(id.rawValue), because a coordinator is "
+                        + "unavailable or cannot write.",
                     evidence: evidence, remedies: failing.kind.remedies)
             }
             return HealthFinding(

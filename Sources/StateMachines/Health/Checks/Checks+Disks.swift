@@ -39,10 +39,6 @@ extension NodeObservations {
         let release = uploadedTopic.map { [Remedy.releaseUploadedSegments(of: $0)] } ?? []
         // Lower retention would also delete the remote records, so it is no remedy for uploaded segments.
         let deletions: [Remedy] = [.purgeDeletedTopics] + (release.isEmpty ? [.lowerRetention] : [])
-        // A dedicated controller has no replicas, so only a larger disk helps it.
-        let remedies: [Remedy] =
-            isBroker ? release + [.enlargeDisk, .moveReplicasAway] + deletions : [.enlargeDisk]
-        let inodeRemedies: [Remedy] = isBroker ? [.enlargeSegments] + remedies : remedies
         return directories.flatMap { directory -> [HealthFinding] in
             guard directory.state != .offline else {
                 return [
@@ -54,6 +50,12 @@ extension NodeObservations {
                     ).about(broker: id)
                 ]
             }
+            // Only a larger disk helps a directory that has no replicas.
+            let hasReplicas = isBroker && !directory.isMetadataOnly
+            let remedies: [Remedy] =
+                hasReplicas
+                ? release + [.enlargeDisk, .moveReplicasAway] + deletions : [.enlargeDisk]
+            let inodeRemedies: [Remedy] = hasReplicas ? [.enlargeSegments] + remedies : remedies
             let findings = [
                 finding(.diskSpace, directory.byteLevel(logBytes: logBytes), directory, remedies),
                 finding(

@@ -69,7 +69,11 @@ extension NodeObservations {
             kind = (.warning, .remoteUpload)
             problem = "cannot upload segments, because \(cause). The segments stay on its disk."
         case .read:
-            kind = (failure.age < Self.recentReadFailureAge ? .error : .note, .remoteRead)
+            // A missing or corrupt object does not heal with time.
+            let isDamage = ["missing-object", "corrupt-object"].contains(failure.cause)
+            kind = (
+                isDamage || failure.age < Self.recentReadFailureAge ? .error : .note, .remoteRead
+            )
             problem = "could not read remote segments, because \(cause)."
         case .delete:
             kind = (.warning, .remoteDelete)

@@ -64,6 +64,15 @@ extension Remedy {
         return .keepingData("restore the leader of \(partition), which is the group's coordinator")
     }
 
+    static let repairCoordinatorWrites = keepingData(
+        "if transaction markers fail, restore the network from this broker to the partitions' leaders; if a group "
+            + "fails with UNKNOWN_SERVER_ERROR, raise max.message.bytes of __consumer_offsets, or read the broker's log"
+    )
+
+    package static let letCoordinatorFinish = keepingData(
+        "the transaction is decided, and its coordinator must still write the markers; find out why it cannot reach "
+            + "the partition's leader", run: "martlet doctor")
+
     static let restoreInternalTopics = keepingData(
         "restore the leaders and replicas that the other findings name; if the topic __consumer_offsets, "
             + "__transaction_state or __share_group_state does not exist yet, run as many brokers as its replication "

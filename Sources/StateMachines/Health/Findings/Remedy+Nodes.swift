@@ -276,7 +276,7 @@ extension FailingService.Kind {
         case .connectionLimit: [.closeUnusedConnections, .raiseConnectionLimits]
         case .fileDescriptors: [.closeUnusedConnections, .raiseDescriptorLimit]
         case .memoryLimit: [.closeUnusedConnections, .raiseMemoryLimit]
-        case .coordinator: [.restoreInternalTopics]
+        case .coordinator: [.restoreInternalTopics, .repairCoordinatorWrites]
         }
     }
 }

@@ -89,10 +89,14 @@ extension DirectoryObservation {
         self.init(
             path: path, state: state, bytes: json["bytes"].flatMap { Capacity($0) },
             inodes: json["inodes"].flatMap { Capacity($0) })
+        isMetadataOnly = json["isMetadataOnly"]?.bool ?? false
     }
 
     fileprivate var json: JSONValue {
-        ["path": path, "state": state.rawValue, "bytes": bytes?.json, "inodes": inodes?.json]
+        [
+            "path": path, "state": state.rawValue, "bytes": bytes?.json, "inodes": inodes?.json,
+            "isMetadataOnly": isMetadataOnly,
+        ]
     }
 }
 

@@ -75,6 +75,8 @@ package struct DirectoryObservation: Hashable, Sendable {
     package var bytes: Capacity?
     /// The inodes of the file system, or nil if they are unknown or the file system has no fixed number of inodes.
     package var inodes: Capacity?
+    /// True for a `metadata.log.dir` that is not among the log directories, and that therefore has no replicas.
+    package var isMetadataOnly = false
 
     package init(path: String, state: State, bytes: Capacity? = nil, inodes: Capacity? = nil) {
         (self.path, self.state, self.bytes, self.inodes) = (path, state, bytes, inodes)
