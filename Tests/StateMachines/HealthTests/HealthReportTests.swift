@@ -139,7 +139,7 @@ struct RemedyTests {
         let rows = [
             ("a killed node", "start broker 3", "decommission"),
             ("a fenced broker that runs", "node 3 is running", "start broker"),
-            ("two running followers lag", "node 2, 3 is running", "start broker"),
+            ("two running followers lag", "nodes 2, 3 are running", "start broker"),
             ("a frozen leader", "check the process of broker 1", "start broker"),
             ("no quorum leader", "recover-quorum", "certificate"),
             ("expired certificates have stopped the quorum", "renew", "recover-quorum"),
