@@ -186,9 +186,9 @@ package struct StoredMetadata {
         do throws(FileError) {
             let file = try fileSystem.open("\(logDirectory)/.martlet_registration", .read)
             defer { file.close() }
-            return try file.read(at: 0, count: 20).utf8?.split(separator: "\n").first.flatMap {
-                Int64($0)
-            }
+            // Another word can follow the epoch on the first line.
+            let words = try file.read(at: 0, count: 20).utf8?.split(whereSeparator: \.isWhitespace)
+            return words?.first.flatMap { Int64($0) }
         } catch {
             return nil
         }

@@ -256,25 +256,25 @@ package final class ControlPlane {
         directoryFailed(handle.id)
     }
 
-    /// Deletes the registration files before the broker requests a controlled shutdown. If the process is killed during
-    /// the shutdown, the restart must not be mistaken for a clean one.
-    private func deleteRegistrationFiles(then completion: @escaping () -> Void) {
+    /// Withdraws the stored registration before the broker requests a controlled shutdown. If the process is killed
+    /// during the shutdown, the next start must not assume that the shutdown was clean.
+    private func withdrawStoredRegistration(then completion: @escaping () -> Void) {
         var missing = 1
         let directoryDone = {
             missing -= 1
             if missing == 0 { completion() }
         }
         let bound = LoopBound(directoryDone, on: loop)
-        let fileSystem = node.world.fileSystem
-        for handle in storage.directories where !handle.isOffline {
+        let (fileSystem, all) = (node.world.fileSystem, storage.directories)
+        for handle in all where !handle.isOffline {
             missing += 1
             let file = RegistrationFile(in: handle.path, on: fileSystem)
             handle.flusher.perform { [log = node.log] in
                 do throws(FileError) {
-                    try file.remove()
+                    try file.withdraw(keeping: all)
                 } catch {
                     log.warn(
-                        "registrationFileDeleteFailed", ["directory": handle.path, "cause": error])
+                        "registrationFileWriteFailed", ["directory": handle.path, "cause": error])
                 }
                 bound.post { $0() }
             }
@@ -303,7 +303,7 @@ package final class ControlPlane {
         }
         lifecycle.shutdownCompleted = finish
         lifecycle.failed = { _ in finish() }
-        deleteRegistrationFiles { lifecycle.beginControlledShutdown() }
+        withdrawStoredRegistration { lifecycle.beginControlledShutdown() }
         // A controller that cannot be reached must not keep a node from stopping.
         loop.scheduleTimer(at: loop.now + Self.controlledShutdownTimeout, finish)
         abortIfNoController(since: loop.now, finish)

@@ -377,7 +377,18 @@ struct JournalTests {
         try broker.disk.remove("/data/\(JournalFile.name)")
         #expect(try broker.recover().log.health.isWhole)
         let registration = RegistrationFile(in: "/data", on: broker.disk)
-        try registration.write(StoredRegistration(7), [broker.handle])
+        try registration.replace(with: StoredRegistration(7), [broker.handle])
         #expect(try broker.recover().log.health.isIncomplete && registration.read()?.epoch == 7)
+    }
+
+    @Test func `a withdrawn registration has no epoch, and still identifies the directories`()
+        throws
+    {
+        let broker = try JournaledBroker()
+        let registration = RegistrationFile(in: "/data", on: broker.disk)
+        try registration.replace(with: StoredRegistration(7), [broker.handle])
+        try registration.withdraw(keeping: [broker.handle])
+        #expect(registration.read() == nil)
+        #expect(registration.directories() == ["/data": broker.handle.id])
     }
 }

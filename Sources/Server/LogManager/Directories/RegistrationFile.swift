@@ -32,13 +32,15 @@ package struct StoredRegistration: Hashable, Sendable {
 /// between, the next process registers with the same incarnation ID and receives the epoch.
 ///
 /// The file contains the epoch, the incarnation ID if any, and one line per directory with its ID and path. That list
-/// lets a node identify a directory whose disk has failed.
+/// lets a node identify a directory whose disk has failed. A controlled shutdown replaces the epoch with the word
+/// `stopping`, and keeps the list.
 ///
 /// The word `journal` follows the epoch if the directory has a journal, so that a restart notices a missing journal. A
 /// Martlet version without a journal cannot parse that line, and therefore does not report the epoch.
 package struct RegistrationFile: Sendable {
     static let name = LogDirectory.registrationFileName
     private static let incarnationPrefix = "incarnation "
+    private static let withdrawnEpoch = "stopping"
 
     private let directory: String
     private let fileSystem: any FileSystem
@@ -65,7 +67,7 @@ package struct RegistrationFile: Sendable {
         }
     }
 
-    /// Returns the stored registration, or nil if the file is missing or unreadable.
+    /// Returns the stored registration, or nil if it was withdrawn, or if the file is missing or unreadable.
     package func read() -> StoredRegistration? {
         let lines = lines
         guard let epoch = lines.first.flatMap({ Int64($0.prefix { $0 != " " }) }) else {
@@ -92,45 +94,46 @@ package struct RegistrationFile: Sendable {
         return known
     }
 
-    /// Deletes the file durably, after which only a clean shutdown marker preserves the epoch. Blocks on disk I/O.
-    package func remove() throws(FileError) {
-        guard fileSystem.exists(path) else { return }
-        try fileSystem.remove(path)
-        try fileSystem.syncDirectory(directory)
-    }
-
-    /// Replaces the file durably. Blocks on disk I/O.
+    /// Stores `registration` durably. Blocks on disk I/O.
     ///
-    /// - Parameter directories: All directories of the node, including failed ones.
-    func write(_ registration: StoredRegistration, _ directories: [LogDirectoryHandle])
-        throws(FileError)
-    {
-        let attempt =
-            registration.pendingIncarnationID.map { "\(Self.incarnationPrefix)\($0)\n" } ?? ""
-        let known = directories.filter { $0.id != .lost }.map { "\($0.id) \($0.path)\n" }
-        let hasJournal = directories.contains { $0.path == directory && $0.journal?.isOpen == true }
-        let epoch =
-            "\(registration.epoch.rawValue)\(hasJournal ? JournalFile.registrationSuffix : "")"
-        let temporary = path + ".tmp"
-        let file = try fileSystem.open(temporary, .replace)
-        defer { file.close() }
-        try file.write(
-            [SharedBytes(utf8: "\(epoch)\n\(attempt)\(known.joined())")],
-            at: 0)
-        try file.sync()
-        try fileSystem.rename(temporary, to: path)
-        try fileSystem.syncDirectory(directory)
-    }
-    /// Replaces the file, or deletes it if the disk is full, so that a stale registration is never used. Blocks on disk
-    /// I/O.
+    /// - Parameter directories: All directories of the node, including the failed directories.
     package func replace(
         with registration: StoredRegistration, _ directories: [LogDirectoryHandle]
     ) throws(FileError) {
+        let hasJournal = directories.contains { $0.path == directory && $0.journal?.isOpen == true }
+        let epoch =
+            "\(registration.epoch.rawValue)\(hasJournal ? JournalFile.registrationSuffix : "")"
+        let attempt = registration.pendingIncarnationID.map { ["\(Self.incarnationPrefix)\($0)"] }
+        try write([epoch] + (attempt ?? []), directories)
+    }
+
+    /// Removes the registration durably, after which only a clean shutdown marker preserves the epoch. Blocks on disk
+    /// I/O.
+    ///
+    /// - Parameter directories: All directories of the node, including the failed directories.
+    package func withdraw(keeping directories: [LogDirectoryHandle]) throws(FileError) {
+        try write([Self.withdrawnEpoch], directories)
+    }
+
+    /// Replaces the file, or deletes it if the disk is full, so that a stale registration is never used.
+    private func write(_ firstLines: [String], _ directories: [LogDirectoryHandle])
+        throws(FileError)
+    {
+        let known = directories.filter { $0.id != .lost }.map { "\($0.id) \($0.path)" }
+        let text = (firstLines + known).map { $0 + "\n" }.joined()
         do throws(FileError) {
-            try write(registration, directories)
+            let temporary = path + ".tmp"
+            let file = try fileSystem.open(temporary, .replace)
+            defer { file.close() }
+            try file.write([SharedBytes(utf8: text)], at: 0)
+            try file.sync()
+            try fileSystem.rename(temporary, to: path)
+            try fileSystem.syncDirectory(directory)
         } catch {
             guard error.kind == .noSpace else { throw error }
-            try remove()
+            guard fileSystem.exists(path) else { return }
+            try fileSystem.remove(path)
+            try fileSystem.syncDirectory(directory)
         }
     }
 }

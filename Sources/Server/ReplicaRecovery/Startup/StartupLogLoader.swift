@@ -136,7 +136,7 @@ package final class StartupLogLoader: Sendable {
             return
         }
         let file = RegistrationFile(in: open.handle.path, on: node.world.fileSystem)
-        // A controlled shutdown deletes the registration file. If both files exist, a copy of a running broker's
+        // A controlled shutdown withdraws the stored registration. If it still exists, a copy of a running broker's
         // directory may have been restored over this directory.
         if file.read() == nil { state.withLock { _ = $0.cleanDirectories.insert(open.handle.id) } }
         do throws(FileError) {
