@@ -16,6 +16,7 @@ final class SwarmScenario {
     let parts: [any SwarmPart]
     private let injector: FaultInjector
     private let oracle: HealthOracle
+    private var triedFaults: Set<Fault> = []
 
     init(seed: UInt64, _ preset: SwarmSelection.Preset = .all, recordsTimeline: Bool) {
         let selection = SwarmSelection(seed: seed, preset)
@@ -107,7 +108,7 @@ final class SwarmScenario {
                         faults.removeAll { $0 == fault }
                     }
                 } else {
-                    inject(cluster.pick(faults.filter { $0.timing == .random }))
+                    injectRandomFault(among: faults.filter { $0.timing == .random })
                 }
             }
             for part in parts { part.performRandomOperation() }
@@ -117,6 +118,15 @@ final class SwarmScenario {
         if injector.isBrokerAbsent { for part in parts { part.heal() } }
         cluster.waitUntil("the absence has ended") { !injector.isBrokerAbsent }
         return isRunning
+    }
+
+    /// Injects a random fault, and prefers the faults that the run has not tried yet. A run has few steps, so
+    /// independent choices would omit about a third of its faults.
+    private func injectRandomFault(among faults: [Fault]) {
+        let untried = faults.filter { !triedFaults.contains($0) }
+        let fault = cluster.pick(untried.isEmpty || cluster.isChosen(oneIn: 4) ? faults : untried)
+        triedFaults.insert(fault)
+        inject(fault)
     }
 
     private func inject(_ fault: Fault) {
