@@ -117,18 +117,56 @@ struct TableCheckLedgerTests {
         #expect([before, summary(ledger)] == ["a UNVERIFIED", "a CHECKING"])
     }
 
+    private func updateTopics(
+        of ledger: inout TableCheckLedger, to topics: [String: (String, Int64)]
+    ) {
+        let states = topics.mapValues { TableCheckLedger.TopicState(id: $0, logStartOffsets: [$1]) }
+        ledger.updateTopics(to: states, listedFor: ledger)
+    }
+
     @Test func `a restored ledger requests a check only if a topic that existed has another ID`()
         throws
     {
         var ledger = verifiedLedger(["a", "b", "c"])
         for (table, id) in [("a", "1"), ("b", "2"), ("c", nil)] {
-            ledger.recordTopic("topic-\(table)", id: id, of: table)
+            let state = id.map { TableCheckLedger.TopicState(id: $0, logStartOffsets: [0]) }
+            ledger.recordTopic("topic-\(table)", state: state, of: table)
         }
         ledger = try restored(ledger)
-        ledger.updateTopics(to: ["topic-a": "1", "topic-b": "3", "topic-c": "4"])
+        updateTopics(
+            of: &ledger, to: ["topic-a": ("1", 0), "topic-b": ("3", 0), "topic-c": ("4", 0)])
         let before = summary(ledger)
-        ledger.updateTopics(to: ["topic-a": "1", "topic-b": "3"])
+        updateTopics(of: &ledger, to: ["topic-a": ("1", 0), "topic-b": ("3", 0)])
         #expect(before == "b CHECKING, a VERIFIED, c VERIFIED")
         #expect(summary(ledger) == "b CHECKING, c CHECKING, a VERIFIED")
+    }
+
+    @Test
+    func `a restored ledger requests a check of a verified table whose log start has advanced`()
+        throws
+    {
+        var ledger = verifiedLedger(["a", "b", "c", "d"])
+        for table in ["a", "b", "d"] {
+            let state = TableCheckLedger.TopicState(id: "1", logStartOffsets: [70, 30])
+            ledger.recordTopic(table, state: state, of: table)
+        }
+        ledger.recordTopic("c", state: nil, of: "c")
+        ledger = try restored(ledger)
+        // The status of this table already shows that retention has removed rows.
+        ledger.record(
+            .differs(rows: 1, mayHaveExpired: true), of: "d", ticket: ledger.ticket, now: 2_000)
+        updateTopics(
+            of: &ledger, to: ["a": ("1", 100), "b": ("1", 101), "c": ("1", 1), "d": ("1", 101)])
+        #expect(summary(ledger) == "d DIFFERS, b CHECKING, c CHECKING, a VERIFIED")
+    }
+
+    @Test func `a topic that was recorded after the topics were listed does not count as deleted`()
+    {
+        var ledger = verifiedLedger(["a"])
+        let earlier = ledger
+        ledger.recordTopic(
+            "a", state: TableCheckLedger.TopicState(id: "1", logStartOffsets: [0]), of: "a")
+        ledger.updateTopics(to: [:], listedFor: earlier)
+        #expect(summary(ledger) == "a VERIFIED")
     }
 }

@@ -1,5 +1,6 @@
 """Tests that a table does not remain verified after it begins to differ from its topic, and that a repair is safe."""
 
+from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from support.connect.binlog_capture import BinlogTestCase
@@ -32,6 +33,18 @@ class WithMariaDB(BinlogTestCase):
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
         admin.delete_topics([self.topic])[self.topic].result(120)
         self.wait_for_status("differs from its topic in 3 rows. The table's topic was deleted or recreated")
+
+    def test_a_table_does_not_remain_verified_after_records_were_deleted_from_its_topic(self):
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        for mode, state in ("report", "DIFFERS"), ("off", "UNVERIFIED"):
+            self.prepare(f"trimmed_{mode}", rows=3, verification_mode=mode)
+            self.start_streaming()
+            self.assert_findings({})
+            self.wait_for_tables({f"{self.name}.items": "VERIFIED"})
+            (deletion,) = admin.delete_records([TopicPartition(self.topic, 0, 2)]).values()
+            deletion.result(120)
+            self.wait_for_tables({f"{self.name}.items": state})
+            self.assert_repairs(2)
 
     def test_a_table_is_checked_again_after_a_user_has_altered_the_offset(self):
         self.prepare("moved", rows=3)

@@ -29,7 +29,11 @@ extension TableCheckLedger {
             let flags = parts[3]
             let digests = parts[0].split(separator: ".", omittingEmptySubsequences: false)
             var entry = Entry(fingerprint: String(digests[0]))
-            if digests.count == 3 { entry.topic = (String(digests[1]), String(digests[2])) }
+            if digests.count >= 3 {
+                entry.topic = TopicDigest(
+                    name: String(digests[1]), id: String(digests[2]),
+                    logStartSum: digests.dropFirst(3).first.flatMap { UInt64($0, radix: 36) } ?? 0)
+            }
             entry.checkedAt = Int64(parts[1]).map { min(max($0, 0), 1 << 60) }
             entry.suspicion = flags.contains("s") ? Self.restoredSuspicion : nil
             if let rows = Int64(parts[2]) {
@@ -45,7 +49,8 @@ extension TableCheckLedger {
     }
 
     /// Returns the JSON text for an offset. Each table has the form `fingerprint:time:differing rows:flags`. After a
-    /// check, the fingerprint has the suffix `.topic name.topic ID`, which consists of digests.
+    /// check, the fingerprint has the suffix `.topic name.topic ID`, which consists of digests. The sum of the
+    /// topic's log start offsets follows unless it is 0.
     package func stored(settingsDigest: String) -> String {
         // Store the tables with a suspicious event first, because a restarted task cannot detect that event again.
         let ordered = entries.map { ($1.suspicion == nil ? 1 : 0, $0) }.sorted { $0 < $1 }
@@ -95,7 +100,8 @@ extension TableCheckLedger {
         case .unverifiable, .failed, nil: break
         }
         let time = entry.checkedAt.map { String($0) } ?? ""
-        let topic = entry.topic.map { ".\($0.name).\($0.id)" } ?? ""
+        var topic = entry.topic.map { ".\($0.name).\($0.id)" } ?? ""
+        if let sum = entry.topic?.logStartSum, sum > 0 { topic += "." + String(sum, radix: 36) }
         return [entry.fingerprint + topic, time, rows, flags].joined(separator: ":")
     }
 }

@@ -36,9 +36,8 @@ package struct TableCheckLedger: Sendable {
 
     struct Entry: Sendable {
         var fingerprint = TableCheckLedger.digest(of: "")
-        /// Short digests of the name and the ID of the topic at the last check. The ID is empty if the topic did not
-        /// exist.
-        var topic: (name: String, id: String)?
+        /// The topic with which the table was last compared.
+        var topic: TopicDigest?
         var outcome: Outcome?
         var checkedAt: Int64?
         /// The event that may have changed rows without change events since the table was last verified.

@@ -40,10 +40,21 @@ final class TopicScanner {
         (self.services, self.admin) = (services, admin)
     }
 
-    /// Returns the ID of each topic that the scanner may describe, by name.
-    func topicIDs() throws(ConnectError) -> [String: String] {
+    /// Returns the ID and the log start offsets of some topics, by name.
+    ///
+    /// - Parameter select: Selects the topics from the names of all topics that the scanner may describe.
+    func topicStates(select: ([String]) -> [String]) throws(ConnectError)
+        -> [String: TableCheckLedger.TopicState]
+    {
         let topics = try admin.perform("list the topics") { try await $0.listTopics() }
-        return Dictionary(topics.map { ($0.name.text, "\($0.id)") }) { $1 }
+        let ids = Dictionary(topics.map { ($0.name.text, "\($0.id)") }) { $1 }
+        let ranges = try offsetRanges(of: select(ids.keys.sorted()))
+        var states: [String: TableCheckLedger.TopicState] = [:]
+        for (name, partitions) in Dictionary(grouping: ranges, by: \.key.topic.text) {
+            states[name] = TableCheckLedger.TopicState(
+                id: ids[name] ?? "", logStartOffsets: partitions.map(\.value.lowerBound.rawValue))
+        }
+        return states
     }
 
     /// Returns the offsets from the log start to the last stable offset of each partition. A topic that does not exist

@@ -155,7 +155,6 @@ final class VerifiedTasks: Sendable {
     func add(_ task: VerifiedTask, _ services: PluginServices) throws(ConnectError) {
         let name = services.connectorName
         tasks.withLock { $0[name] = task }
-        guard task.checks.settings.mode != .off else { return }
         do { try startChecks(task, services.setup, services.worker) } catch {
             throw ConnectError(.failed, "The worker could not start a thread: \(error)")
         }

@@ -7,8 +7,8 @@ internal import Platform
 /// The thread that performs the checks that a capture task requests, for as long as the task runs (decision 0375).
 enum BackgroundVerifier {
     private static let pollInterval = Duration.milliseconds(250)
-    /// The topics are listed as often as the offsets are flushed, but at least at this interval.
-    private static let topicListingIntervalMax = Duration.seconds(60)
+    /// The topics are listed as often as the offsets are flushed, within these limits.
+    private static let topicListingInterval = (min: Duration.seconds(2), max: Duration.seconds(60))
     /// The maximum number of tables in one verification. The status shows a result only after the verification has
     /// compared all its tables.
     private static let tablesMax = 32
@@ -21,22 +21,27 @@ enum BackgroundVerifier {
             var nextTopicListing = Duration.zero
             while !task.end.isRequested {
                 if services.uptime >= nextTopicListing {
-                    detectRecreatedTopics(of: task, services)
+                    detectRemovedRecords(of: task, services)
+                    let interval = worker.config[WorkerSetting.flushInterval]
                     nextTopicListing =
                         services.uptime
-                        + min(worker.config[WorkerSetting.flushInterval], topicListingIntervalMax)
+                        + min(max(interval, topicListingInterval.min), topicListingInterval.max)
                 }
-                checkDueTables(of: task, services)
+                if task.checks.settings.mode != .off { checkDueTables(of: task, services) }
                 task.end.sleepUnlessInterrupted(for: pollInterval)
             }
         }.detach()
     }
 
-    private static func detectRecreatedTopics(of task: VerifiedTask, _ services: PluginServices) {
-        guard task.checks.withState({ $0.ledger.hasComparedTopics }) else { return }
+    /// Requests a check of the tables whose topics have lost records. This is also necessary if the background checks
+    /// are off, because the status shows the result of the last command.
+    private static func detectRemovedRecords(of task: VerifiedTask, _ services: PluginServices) {
+        let ledger = task.checks.withState { $0.ledger }
+        guard ledger.hasComparedTopics else { return }
         do {
-            let ids = try TopicScanner(verifying: services).topicIDs()
-            task.checks.withState { $0.ledger.updateTopics(to: ids) }
+            let states = try TopicScanner(verifying: services).topicStates(
+                select: ledger.comparedTopics(among:))
+            task.checks.withState { $0.ledger.updateTopics(to: states, listedFor: ledger) }
         } catch {
             if !task.end.isRequested { services.warn("tableCheckFailed", error) }
         }

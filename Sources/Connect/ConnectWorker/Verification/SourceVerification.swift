@@ -19,8 +19,8 @@ final class SourceVerification {
     private var repairObstacles: [String: String] = [:]
     /// The topics whose oldest records Kafka has deleted.
     private var shortenedTopics: Set<String> = []
-    /// The IDs that the topics had before the first comparison, by name.
-    private var topicIDs: [String: String] = [:]
+    /// The states that the topics had before the first comparison, by name.
+    private var topicStates: [String: TableCheckLedger.TopicState] = [:]
 
     init(_ session: VerificationSession, reader: any CapturedTableReader) {
         (self.session, self.reader) = (session, reader)
@@ -39,7 +39,8 @@ final class SourceVerification {
         // the latest record of its key, although the status shows the table as verified.
         if ticket != nil {
             try session.waitUntilStreamed(by: reader)
-            topicIDs = try session.scanner.topicIDs()
+            let topics = Set(tables.map(\.topic))
+            topicStates = try session.scanner.topicStates { $0.filter(topics.contains) }
         }
         var (results, differingKeys) = try compare(tables)
         var isRepairUnfinished = false
@@ -122,7 +123,7 @@ final class SourceVerification {
             checks.withState { state in
                 for table in result.tables {
                     let topic = result.topics[0]
-                    state.ledger.recordTopic(topic, id: topicIDs[topic], of: table)
+                    state.ledger.recordTopic(topic, state: topicStates[topic], of: table)
                     state.ledger.record(
                         outcome, of: table, ticket: needsRetry ? .intermediate : ticket, now: now,
                         readingTime: readingTime)
