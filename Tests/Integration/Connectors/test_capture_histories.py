@@ -3,7 +3,8 @@
 After a history, the status must show each table as verified if the table equals its topic, and otherwise with the exact
 number of differing rows. After a repair, each table must equal its topic. The oracle is a plain SELECT and a replay of
 the topic. MARTLET_HISTORIES=1-300 selects the seeds. The histories of a batch share a connector and its faults, so a
-seed is reproduced by playing its whole batch.
+seed is reproduced by playing its whole batch. If MARTLET_HISTORY_RESULTS names a file, the test appends a line with the
+result of each history to that file, and omits the batches that have already passed.
 """
 
 import collections
@@ -18,6 +19,8 @@ import signal
 import subprocess
 import time
 
+from confluent_kafka.admin import AdminClient
+
 from support.cluster import BINARY
 from support.connect.change_capture import ChangeCaptureTestCase, ExactlyOnceCluster
 from support.connect.databases import MariaDB, MySQL, PostgreSQL, eventually, needs_mysql
@@ -26,6 +29,7 @@ from support.connect.histories import BinlogHistory, PostgreSQLHistory
 FIRST, LAST = map(int, os.environ.get("MARTLET_HISTORIES", "1-10").split("-"))
 # Starting a connector and restarting the servers cost more than a history, so a long run uses larger batches.
 BATCH_SIZE, ROUNDS = 5 if LAST <= 10 else 25, 8
+RESULTS = pathlib.Path(os.environ.get("MARTLET_HISTORY_RESULTS", os.devnull))
 FLATTENED = {
     "transforms": "flat",
     "transforms_flat_type": "io.debezium.transforms.ExtractNewRecordState",
@@ -50,11 +54,28 @@ class Histories:
     is_exactly_once = False
 
     def test_the_status_shows_each_difference_between_a_table_and_its_topic_and_a_repair_removes_it(self):
+        earlier_results = set(RESULTS.read_text().splitlines() if RESULTS.exists() else [])
         for batch in range((FIRST - 1) // BATCH_SIZE, (LAST - 1) // BATCH_SIZE + 1):
             seeds = range(batch * BATCH_SIZE + 1, (batch + 1) * BATCH_SIZE + 1)
+            names = [f"{self.server.__class__.__name__} {seed}" for seed in seeds]
+            if {f"{name} passed" for name in names} <= earlier_results:
+                continue
+            result = "failed"
             with self.subTest(seeds=f"{seeds[0]}-{seeds[-1]}"):
+                self.addCleanup(self.delete_topics)
                 self.play(batch, seeds)
+                result = "passed"
+            with RESULTS.open("a") as file:
+                file.write("".join(f"{name} {result}\n" for name in names))
             self.doCleanups()
+
+    def delete_topics(self):
+        """Deletes the topics of a batch, which would otherwise slow down each metadata request of the later batches."""
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        if topics := self.reader.topics(f"{self.name}."):
+            for deletion in admin.delete_topics(topics).values():
+                deletion.result(120)
+        self.reader.records.clear()
 
     def play(self, batch, seeds):
         self.name, self.random = f"batch{batch}", random.Random(f"batch {batch}")
