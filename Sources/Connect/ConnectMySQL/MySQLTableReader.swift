@@ -63,7 +63,7 @@ final class MySQLTableReader: CapturedTableReader {
         try withScan(of: name, suffix: " LIMIT 1") { scan, origin in
             let table = scan.table
             if try scan.advance() {
-                let first = try event(of: scan.cells(), in: table, origin: origin)
+                let first = try event(of: scan.checkedRow(), in: table, origin: origin)
                 _ = try scan.advance()
                 return first
             }
@@ -71,14 +71,14 @@ final class MySQLTableReader: CapturedTableReader {
             source.discardCachedTable()
             let nulls = [Range<Int>?](repeating: nil, count: table.converters.count)
             let cells = try table.cells(of: [], ranges: nulls, hasBinaryJSON: false)
-            return try event(of: cells, in: table, origin: origin)
+            return try event(of: table.row(of: cells), in: table, origin: origin)
         }
     }
 
     func readRows(of name: String, _ receive: (ConnectRecord) throws -> Void) throws(ConnectError) {
         try withScan(of: name, suffix: "") { scan, origin in
             while try scan.advance() {
-                try receive(event(of: scan.cells(), in: scan.table, origin: origin))
+                try receive(event(of: scan.checkedRow(), in: scan.table, origin: origin))
             }
         }
     }
@@ -109,7 +109,7 @@ final class MySQLTableReader: CapturedTableReader {
                     marker: .incremental, time: writer.events.now &* 1_000, file: end.file,
                     position: end.position), database: qualified.schema, table: qualified.table)
             let scan = try TableScan(
-                table, request: SnapshotRequest(.incremental), suffix: suffix, isOrdered: false,
+                table, request: SnapshotRequest(.incremental), suffix: suffix, isVerification: true,
                 on: connection,
                 catalog: catalog)
             // Compare the definitions instead of locking the table in a transaction. A transaction would keep its
@@ -164,11 +164,11 @@ final class MySQLTableReader: CapturedTableReader {
         return qualified
     }
 
-    private func event(of cells: [Value], in table: CapturedTable, origin: Value) throws
+    private func event(of row: EventRow, in table: CapturedTable, origin: Value) throws
         -> ConnectRecord
     {
         writer.events.write(
-            .read, to: table.events, rows: (nil, try table.row(of: cells)), blocks: (origin, .null))
+            .read, to: table.events, rows: (nil, row), blocks: (origin, .null))
         guard let event = writer.events.records.popLast()?.record else {
             throw MySQLCatalog.unexpectedResult
         }

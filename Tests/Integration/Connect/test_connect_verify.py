@@ -8,6 +8,7 @@ from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from support.cluster import BINARY, run
+from support.connect import debezium_cases
 from support.connect.change_capture import ITEMS
 from support.connect.databases import MariaDB, SQLite, eventually
 from support.connect.debezium_sink import LARGE, SinkTestCase
@@ -228,6 +229,21 @@ class CapturedTables(VerificationTestCase):
         self.assertEqual([each["outcome"] for each in (amounts, items, shapes)], ["incomplete", "equal", "incomplete"])
         self.assertIn("outside the range", amounts["skipCause"])
         self.assertIn("omit the column public.shapes.circle", shapes["skipCause"])
+
+    def test_connect_verify_compares_converted_values_with_the_numbers_that_postgresql_computes(self):
+        types = debezium_cases.TEMPORAL | debezium_cases.only("numeric|money|interval")
+        # The conversion changes these values without noticing: it clamps the interval, and formats 24:00 as 00:00.
+        types["time"] = [value for value in types["time"] if value != "24:00:00"]
+        changed = """CREATE TABLE ages (id int PRIMARY KEY, a interval); INSERT INTO ages VALUES (1, '300000 years');
+            CREATE TABLE ends (id int PRIMARY KEY, a time); INSERT INTO ends VALUES (1, '24:00');"""
+        setup = debezium_cases.types_case(types, definitions=ITEMS + changed)["setup"]
+        for times, decimals in ("adaptive", "precise"), ("connect", "double"), ("isostring", "string"):
+            self.prepare(times, setup, time_precision_mode=times, decimal_handling_mode=decimals)
+            self.start_streaming()
+            ages, ends, _, ordinary = self.verify()["tables"]
+            self.assertEqual(ordinary["outcome"], "equal", ordinary)
+            self.assertIn("public.ages.a has a value that its events do not represent exactly", ages["skipCause"])
+            self.assertEqual(ends["outcome"], "incomplete" if times == "isostring" else "equal")
 
     def test_connect_verify_reports_the_deleted_keys_if_a_table_was_emptied_without_change_events(self):
         self.prepare("emptied", rows=2)

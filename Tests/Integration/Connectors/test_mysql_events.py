@@ -51,6 +51,15 @@ class RecordedEvents:
                 self.assertEqual((table["outcome"], table["examples"]), (outcome, []))
                 self.assertEqual(table["rows"], int(self.sql("SELECT count(*) FROM types")[0][0]))
 
+    def test_connect_verify_finds_converted_values_equal_to_the_numbers_that_the_server_computes(self):
+        types = mysql_cases.TEMPORAL | mysql_cases.only("decimal") | {"decimal(6,2) zerofill": ["1.5"]}
+        durations = {name: values for name, values in mysql_cases.EXTREMES.items() if re.match(r"time\b", name)}
+        for times, decimals, more in ("adaptive_time_microseconds", "string", durations), ("connect", "double", {}):
+            setup = mysql_cases.types_case(types | more)["setup"]
+            self.prepare(f"as_{decimals}", setup, time_precision_mode=times, decimal_handling_mode=decimals)
+            self.start_streaming()
+            self.assert_findings({})
+
 
 @needs_mysql
 class WithMySQL(RecordedEvents, BinlogTestCase):

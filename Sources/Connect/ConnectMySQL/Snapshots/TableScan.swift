@@ -27,16 +27,19 @@ final class TableScan {
     /// The indexes of the key columns whose text is ambiguous. The query selects their exact values as additional
     /// columns.
     private let exactIndexes: [Int]
+    /// The check of the converted values, which only a verification has. Its references are the query's last columns.
+    private let conversionCheck: ConversionCheck?
     private var current = RawRow()
     private var spare = RawRow()
 
     /// Starts the query at the request's cursor.
     ///
     /// - Parameter suffix: The end of the query, such as a LIMIT clause.
-    /// - Parameter isOrdered: False if the server may return the rows in any order. Such a scan cannot be resumed.
+    /// - Parameter isVerification: True if the scan checks the conversion of the values, and if the server may return
+    ///   the rows in any order. Such a scan cannot be resumed.
     init(
         _ table: CapturedTable, request: SnapshotRequest, suffix: String = "",
-        isOrdered: Bool = true,
+        isVerification: Bool = false,
         on connection: MariaDBConnection,
         catalog: MySQLCatalog
     ) throws {
@@ -49,7 +52,7 @@ final class TableScan {
         }
         let isProvided = columns.map { provided.contains(where: $0.isNamed) }
         let keyIndexes =
-            isOrdered && table.orderingIndexes.allSatisfy { isProvided[$0] }
+            !isVerification && table.orderingIndexes.allSatisfy { isProvided[$0] }
             ? table.orderingIndexes : []
         let exactIndexes = keyIndexes.filter { Self.hasAmbiguousText(columns[$0]) }
         let keyColumns = keyIndexes.map { Self.description(ofKeyColumn: columns[$0], in: table) }
@@ -69,6 +72,9 @@ final class TableScan {
                 columns[index].kind == .enumeration ? "\(names[index]) + 0" : "HEX(\(names[index]))"
             )
         }
+        conversionCheck =
+            isVerification ? ConversionCheck(table.events) { columns[$0.index].reference } : nil
+        list += conversionCheck?.expressions ?? []
         var conditions =
             try (request.kind == .incremental ? request.filter(for: table.name) : nil).map {
                 ["(\($0)\n)"]
@@ -121,6 +127,15 @@ final class TableScan {
     /// Converts the current row.
     func cells() throws -> [Value] {
         try table.cells(of: current.bytes, ranges: current.ranges, hasBinaryJSON: hasBinaryJSON)
+    }
+
+    /// Converts the current row for a verification, and checks the converted values.
+    func checkedRow() throws -> EventRow {
+        let row = try table.row(of: cells())
+        let references = current.ranges.dropFirst(table.converters.count)
+        conversionCheck?.compare(
+            row, with: references.map { range in range.map { current.bytes[$0].string } })
+        return row
     }
 
     private static func description(ofKeyColumn column: ColumnDefinition, in table: CapturedTable)

@@ -27,11 +27,14 @@ struct SnapshotQuery {
     func returnsColumn(_ column: String) -> Bool { provided?.contains(column) ?? true }
 
     /// Returns a COPY statement that begins at the key `start`, or at the first row if `start` does not match `order`.
-    func copyStatement(columns: [String], order: [String], from start: [String], limit: Int?)
-        -> String
-    {
+    ///
+    /// - Parameter expressions: SQL expressions that the statement selects after the columns.
+    func copyStatement(
+        columns: [String], expressions: [String], order: [String], from start: [String], limit: Int?
+    ) -> String {
         let product = SQLProduct.postgres
-        let list = columns.map { returnsColumn($0) ? product.quoted($0) : "NULL" } + ["''"]
+        let list =
+            columns.map { returnsColumn($0) ? product.quoted($0) : "NULL" } + expressions + ["''"]
         let key = order.map(product.quoted).joined(separator: ", ")
         var conditions = condition.map { ["(\($0)\n)"] } ?? []
         if !start.isEmpty, start.count == order.count {

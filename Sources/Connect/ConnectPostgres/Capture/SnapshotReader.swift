@@ -16,6 +16,8 @@ final class SnapshotReader: SnapshotPart {
         var limit: Int?
         /// The names and types of the key's columns, for `SnapshotRequest.Cursor`.
         var keyColumns: [String] = []
+        /// The check of the converted values, which only a verification has.
+        var conversionCheck: ConversionCheck?
         var count = 0
         /// The cached `source` field of the events, which is the same for most rows.
         var block: (marker: SnapshotMarker, value: Value)?
@@ -31,6 +33,7 @@ final class SnapshotReader: SnapshotPart {
         /// The chunk size in an incremental snapshot of a table with a key, and otherwise all rows.
         case chunk
         case rows(Int)
+        /// All rows, for a verification. The reader also checks the conversion of their values.
         case wholeTable
     }
 
@@ -148,7 +151,12 @@ final class SnapshotReader: SnapshotPart {
             source.marker = marker
             scan.block = (marker, writer.sourceField(source, table: scan.table.name))
         }
+        // The references of the conversion check follow the table's columns.
+        let columnCount = scan.table.relation.columns.count
+        let references = held.tuple.cells.dropFirst(columnCount).map { $0.text(in: held.bytes) }
+        if scan.conversionCheck != nil { held.tuple.cells.removeLast(references.count) }
         let row = try scan.table.row(held.tuple, in: held.bytes)
+        scan.conversionCheck?.compare(row, with: references)
         writer.events.write(
             .read, to: scan.table.events, rows: (nil, row),
             blocks: (scan.block?.value ?? .null, .null))
@@ -187,7 +195,8 @@ final class SnapshotReader: SnapshotPart {
         case .chunk where request.kind == .incremental && !scan.keyIndexes.isEmpty:
             scan.limit = settings[CaptureKeys.chunkSize]
         case .rows(let count): scan.limit = count
-        case .chunk, .wholeTable: break
+        case .wholeTable: scan.conversionCheck = scan.table.makeConversionCheck()
+        case .chunk: break
         }
         scan.keyColumns = scan.keyIndexes.map { "\(names[$0]):\(relation.columns[$0].typeID)" }
         // If the key has changed since the cursor was stored, the row order differs, so the table is read again.
@@ -197,7 +206,8 @@ final class SnapshotReader: SnapshotPart {
             } ?? []
         // The extended query protocol runs only one statement, so a user's filter cannot inject a COMMIT.
         let copy = query.copyStatement(
-            columns: names, order: isOrdered ? order : [], from: start,
+            columns: names, expressions: scan.conversionCheck?.expressions ?? [],
+            order: isOrdered ? order : [], from: start,
             limit: scan.limit.map { $0 + 1 })
         try catalog.explainingReadPermissionErrors(table) {
             _ = try catalog.connection.start(SQLStatement(sql: copy))

@@ -1,6 +1,7 @@
 internal import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
+internal import SQLClient
 
 /// The conversion of the tuples of one version of a table.
 final class CapturedTable {
@@ -62,6 +63,13 @@ final class CapturedTable {
         }
         warnOfAmbiguousKey(key, definition: definition)
         warnOfIncompleteKey(key, definition: definition)
+    }
+
+    /// Returns the check with which a verification compares the converted values with PostgreSQL's own results.
+    func makeConversionCheck() -> ConversionCheck {
+        ConversionCheck(events) {
+            columns[$0.index]?.decoder.reference(ofColumn: SQLProduct.postgres.quoted($0.name))
+        }
     }
 
     /// Returns the positions of the unchanged TOAST values that the event of an update needs.

@@ -1,0 +1,118 @@
+internal import ConnectAPI
+internal import ConnectDatabase
+
+/// A check of the conversion of a table's dates, times and exact numbers, with which a verification reads the table.
+///
+/// A verification converts rows as the task does, so a fault in that conversion would change both sides of the
+/// comparison alike. The database therefore computes a *reference* for each of these values: the value as a plain
+/// number. The check interprets the converted value by its schema, as a consumer does, and compares the two numbers.
+package struct ConversionCheck {
+    /// The meaning of a reference.
+    package enum Quantity: Sendable {
+        /// An integer or a decimal number.
+        case number
+        /// A date in days since 1970.
+        case days
+        /// A timestamp in microseconds since 1970.
+        case instant
+        /// A time of day or an interval in microseconds.
+        case duration
+    }
+
+    /// The SQL expression that computes a column's reference. Its result is NULL for a value that has no reference.
+    package typealias Reference = (quantity: Quantity, sql: String)
+
+    private let table: EventTable
+    /// The checked columns. `position` is an index into the row's values followed by the row's key.
+    private var columns: [(field: EventField, position: Int, reference: Reference)] = []
+
+    /// - Parameter reference: Returns the reference of a field, or nil if the field's type has no reference.
+    package init(_ table: EventTable, reference: (EventField) -> Reference?) {
+        self.table = table
+        for (position, field) in (table.valueFields + table.keyFields).enumerated()
+        where field.redaction == nil && !columns.contains(where: { $0.field.index == field.index })
+        {
+            if let found = reference(field) { columns.append((field, position, found)) }
+        }
+    }
+
+    /// The SQL expressions that the query must select in addition to the table's columns.
+    package var expressions: [String] { columns.map(\.reference.sql) }
+
+    /// Reports a lost value for each value of `row` that differs from its reference.
+    ///
+    /// - Parameter references: The results of `expressions` for the row.
+    package func compare(_ row: EventRow, with references: [String?]) {
+        for ((field, position, reference), text) in zip(columns, references) {
+            let value =
+                position < row.values.count
+                ? row.values[position] : row.key[position - row.values.count]
+            guard let text, !Self.matches(value, field.schema, reference.quantity, reference: text)
+            else { continue }
+            table.reportLostValue {
+                "The column \(table.name).\(field.name) has a value that its events do not represent exactly. "
+                    + "Change the handling mode of the column's type, or exclude the column."
+            }
+        }
+    }
+
+    /// Returns true if a value equals its reference. The settings may select a schema with less precision than the
+    /// column has, so the reference is first rounded to a double or to milliseconds if the schema requires that.
+    static func matches(_ value: Value, _ schema: Schema, _ quantity: Quantity, reference: String)
+        -> Bool
+    {
+        let expected = withoutTrailingZeros(reference)
+        guard quantity != .number else {
+            if case .float64(let number) = value { return number == Double(reference) }
+            return decimalText(of: value).map(withoutTrailingZeros) == expected
+        }
+        guard let expected = Int128(expected) else { return false }
+        let count: Int64
+        switch value {
+        case .string(let text): return number(ofISOText: text, quantity) == expected
+        case .date(let number), .time(let number), .int32(let number): count = Int64(number)
+        case .timestamp(let number), .int64(let number): count = number
+        default: return false
+        }
+        let name = schema.name ?? ""
+        if quantity == .days || name.hasPrefix("io.debezium.time.Micro") {
+            return count == expected
+        }
+        if name.hasPrefix("io.debezium.time.Nano") {
+            return count.isMultiple(of: 1_000) && count / 1_000 == expected
+        }
+        let start = Int128(count) * 1_000
+        return (start..<start + 1_000).contains(expected)
+    }
+
+    private static func decimalText(of value: Value) -> String? {
+        switch value {
+        case .string(let text): return text
+        case .decimal(let number): return number.plainText
+        case .struct(let number):
+            guard case .int32(let scale) = number["scale"], case .bytes(let bytes) = number["value"]
+            else { return nil }
+            return BigDecimal(unscaledBytes: bytes, scale: scale)?.plainText
+        default: return value.integer.map { String($0) }
+        }
+    }
+
+    private static func number(ofISOText text: String, _ quantity: Quantity) -> Int128? {
+        let bytes = Array(text.utf8)[...]
+        guard
+            let time =
+                quantity == .duration ? SQLDateTime(time: bytes) : SQLDateTime(timestamp: bytes)
+        else { return nil }
+        let days = Int128(time.days)
+        return quantity == .days
+            ? days : days * Int128(SQLDateTime.microsecondsPerDay) + Int128(time.microseconds)
+    }
+
+    private static func withoutTrailingZeros(_ number: String) -> String {
+        guard number.utf8.contains(UInt8(ascii: ".")) else { return number }
+        var digits = number.utf8[...]
+        while digits.last == UInt8(ascii: "0") { digits.removeLast() }
+        if digits.last == UInt8(ascii: ".") { digits.removeLast() }
+        return String(decoding: digits, as: UTF8.self)
+    }
+}

@@ -1,0 +1,27 @@
+internal import ConnectCapture
+internal import SQLClient
+
+extension ColumnDefinition {
+    /// The expression with which the server computes the number that a value of this column must represent, or nil for
+    /// the types that `ConversionCheck` does not cover. The session's time zone must be UTC.
+    var reference: ConversionCheck.Reference? {
+        let column = SQLProduct.mariaDB.quoted(name)
+        // The date functions return NULL for a date that does not exist. No converted value matches such a date.
+        func orInvalid(_ sql: String) -> String {
+            "IF(CHAR_LENGTH(\(column)) > 0, IFNULL(\(sql), 'invalid'), NULL)"
+        }
+        // Adding 0 removes the leading zeros of a ZEROFILL column.
+        if kind == .decimal || kind == .integer(bytes: 8) && isUnsigned {
+            return (.number, "\(column) + 0")
+        }
+        if kind == .date { return (.days, orInvalid("DATEDIFF(\(column), '1970-01-01')")) }
+        if kind == .datetime || kind == .timestamp {
+            return (.instant, orInvalid("TIMESTAMPDIFF(MICROSECOND, '1970-01-01', \(column))"))
+        }
+        guard kind == .time else { return nil }
+        let seconds = "HOUR(\(column)) * 3600 + MINUTE(\(column)) * 60 + SECOND(\(column))"
+        return (
+            .duration, "SIGN(\(column) + 0) * ((\(seconds)) * 1000000 + MICROSECOND(\(column)))"
+        )
+    }
+}

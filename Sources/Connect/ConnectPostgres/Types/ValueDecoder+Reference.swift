@@ -1,0 +1,39 @@
+internal import ConnectCapture
+
+extension ValueDecoder {
+    /// Returns the expression with which PostgreSQL computes the number that a value of a column must represent. The
+    /// result is nil for the types that `ConversionCheck` does not cover. NaN and infinite values have no reference.
+    func reference(ofColumn column: String) -> ConversionCheck.Reference? {
+        func days(_ date: String) -> String { "(\(date)::date - DATE '1970-01-01')" }
+        func microseconds(_ time: String) -> String {
+            "round(extract(epoch FROM \(time)::time) * 1000000)::bigint"
+        }
+        func instant(_ time: String) -> String {
+            "\(days(time))::numeric * 86400000000 + \(microseconds(time))"
+        }
+        func ifFinite(_ sql: String) -> String { "CASE WHEN isfinite(\(column)) THEN \(sql) END" }
+        let inUTC = "(\(column) AT TIME ZONE 'UTC')"
+        switch self {
+        // A `numeric` is decoded as `float64` with decimal.handling.mode=double, which only parses the text.
+        case .decimal, .variableScaleDecimal, .decimalText:
+            return (.number, "CASE WHEN \(column)::text !~ '[NI]' THEN \(column) END")
+        case .money: return (.number, "\(column)::numeric")
+        case .date: return (.days, ifFinite(days(column)))
+        case .time: return (.duration, microseconds(column))
+        case .zonedTime: return (.duration, microseconds(inUTC))
+        case .timestamp: return (.instant, ifFinite(instant(column)))
+        case .zonedTimestamp: return (.instant, ifFinite(instant(inUTC)))
+        case .interval(asText: false):
+            // In events, a month has 365.25 / 12 days.
+            let units: KeyValuePairs = [
+                "year": "31557600e6", "month": "2629800e6", "day": "86400e6", "hour": "3600e6",
+                "minute": "60e6", "microseconds": "1",
+            ]
+            let terms = units.map { "extract(\($0) FROM \(column))::numeric * \($1)" }
+            return (.duration, ifFinite(terms.joined(separator: " + ")))
+        case .boolean, .int16, .int32, .int64, .float32, .float64, .string, .bytea, .unknown,
+            .interval, .bits, .point, .hstore, .extended, .array:
+            return nil
+        }
+    }
+}
