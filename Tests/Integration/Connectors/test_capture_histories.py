@@ -332,7 +332,9 @@ class BinlogHistories(Histories):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.server = cls.start_database(cls.kind, binlog=True)
+        # These options save processor time. A killed server cannot tear a page, because the page cache survives.
+        options = ["--innodb-buffer-pool-size=128M", "--innodb-doublewrite=0", "--innodb-sync-spin-loops=0"]
+        cls.server = cls.start_database(cls.kind, *options, binlog=True)
         # The user has only the documented privileges, with which a server hides parts of its catalog.
         cls.server.sql("""REVOKE ALL ON *.* FROM martlet;
             GRANT SELECT, RELOAD, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO martlet""")

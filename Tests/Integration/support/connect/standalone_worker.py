@@ -202,8 +202,8 @@ class WorkerTestCase(unittest.TestCase):
         )
 
     @classmethod
-    def start_database(cls, kind, **settings):
-        server = kind(cls.cluster.port_base + 50, **settings)
+    def start_database(cls, kind, *options, **settings):
+        server = kind(cls.cluster.port_base + 50, *options, **settings)
         cls.addClassCleanup(server.stop)
         return server
 
