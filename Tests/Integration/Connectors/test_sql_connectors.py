@@ -1,12 +1,20 @@
 """Tests the SQL source and sink against PostgreSQL, MariaDB and SQLite."""
 
 import base64
+import contextlib
 import json
 import random
+import sqlite3
 
 from support.connect.databases import MariaDB, PostgreSQL, SQLite, eventually
 from support.connect.sql_connectors import KEY, ROW, SPECIAL_TEXT, SQLConnectorFixture, field, struct
 from support.connect.standalone_worker import WorkerTestCase
+
+TOLERANT = {
+    "errors_tolerance": "all",
+    "errors_deadletterqueue_topic_name": "skipped",
+    "errors_deadletterqueue_topic_replication_factor": 1,
+}
 
 
 class Scenarios(SQLConnectorFixture):
@@ -83,6 +91,37 @@ class Scenarios(SQLConnectorFixture):
         eventually(lambda: len(self.reader.read("rejected")) == 4, "the dead letters")
         self.sink("strict", topics="checked")
         self.assertIn("offset 0 of checked-0", eventually(lambda: self.worker.failure("strict"), "the failure"))
+
+    def test_sql_sink_skips_no_record_while_its_table_rejects_all_records_and_writes_them_after_a_correction(self):
+        self.database.sql("""CREATE TABLE demanding (id int, name text, author int NOT NULL);
+            CREATE TABLE lacking (id int); CREATE TABLE logged (id int, name text);
+            CREATE TABLE log (id int PRIMARY KEY)""")
+        # The trigger accepts the first record, and then violates the key of its own table.
+        self.create_trigger("logged", "INSERT INTO log VALUES (1)")
+        self.produce("refusing", *((None, struct(ROW, number, "a")) for number in range(9)))
+        corrections = {
+            "demanding": "ALTER TABLE demanding DROP COLUMN author",
+            "lacking": "ALTER TABLE lacking ADD COLUMN name text",
+            "logged": "DROP TABLE log; CREATE TABLE log (id int)",
+        }
+        for table in corrections:
+            self.sink(table, topics="refusing", table_name_format=table, **TOLERANT)
+        for table, correction in corrections.items():
+            self.assertIn("does not skip the record", eventually(lambda: self.worker.failure(table), "the failure"))
+            self.database.sql(correction)
+            self.worker.request("POST", f"/connectors/{table}/tasks/0/restart")
+            self.assert_rows(f"SELECT count(DISTINCT id) FROM {table}", [[9]])
+        self.assertEqual(self.reader.read("skipped"), [])
+
+    def test_sql_sink_skips_a_record_that_lacks_a_required_column_once_the_table_accepts_a_later_record(self):
+        self.database.sql("CREATE TABLE named (id int, name varchar(9) NOT NULL)")
+        self.produce("named", (None, struct(ROW, 1, "a")), (None, struct(KEY, 2)), (None, struct(KEY, 3)))
+        self.sink("named", **TOLERANT | {"errors_deadletterqueue_topic_name": "unnamed"})
+        self.assertIn("offset 1 of named-0", eventually(lambda: self.worker.failure("named"), "the failure"))
+        self.produce("named", (None, struct(ROW, 4, "d")))
+        self.worker.request("POST", "/connectors/named/tasks/0/restart")
+        self.assert_rows("SELECT id FROM named ORDER BY id", [[1], [4]])
+        eventually(lambda: len(self.reader.read("unnamed")) == 2, "the dead letters")
 
     def test_sql_sink_uses_topic_partition_and_offset_as_the_primary_key_if_the_key_mode_is_kafka(self):
         self.produce("many", *((None, struct(ROW, n, "x")) for n in range(1200)))
@@ -255,6 +294,11 @@ class WithPostgreSQL(ServerScenarios, WorkerTestCase):
         super().setUpClass()
         cls.database = cls.start_database(PostgreSQL)
 
+    def create_trigger(self, table, statement):
+        self.database.sql(f"""CREATE FUNCTION log() RETURNS trigger LANGUAGE plpgsql AS
+                $$ BEGIN {statement}; RETURN NEW; END $$;
+            CREATE TRIGGER logs AFTER INSERT ON {table} FOR EACH ROW EXECUTE FUNCTION log()""")
+
     def test_sql_sink_sends_only_the_records_that_postgresql_cannot_store_to_the_dead_letter_topic(self):
         self.database.sql("""CREATE TABLE hostile (id int PRIMARY KEY, name text UNIQUE);
             CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN RAISE check_violation; END $$;
@@ -337,6 +381,9 @@ class WithMariaDB(ServerScenarios, WorkerTestCase):
         super().setUpClass()
         cls.database = cls.start_database(MariaDB)
 
+    def create_trigger(self, table, statement):
+        self.database.sql(f"CREATE TRIGGER logs AFTER INSERT ON {table} FOR EACH ROW {statement}")
+
     def test_a_mariadb_connection_with_full_tls_verification_succeeds_only_if_the_certificate_is_trusted(self):
         server, other = (self.database.make_certificate(name, self.database.directory) for name in ("server", "other"))
         plain = self.database.options
@@ -384,6 +431,10 @@ class WithSQLite(Scenarios, WorkerTestCase):
     def setUpClass(cls):
         super().setUpClass()
         cls.database = SQLite(cls.directory)
+
+    def create_trigger(self, table, statement):
+        with contextlib.closing(sqlite3.connect(self.database.path, timeout=60)) as connection:
+            connection.execute(f"CREATE TRIGGER logs AFTER INSERT ON {table} BEGIN {statement}; END")
 
     def test_the_extractnewrecordstate_transform_is_accepted_under_its_old_name(self):
         row = {"type": "struct", "optional": True, "fields": ROW}

@@ -89,6 +89,20 @@ extension SQLConnection {
         return try rows(query).first?.first?.isTrue == true
     }
 
+    /// Returns true if a table of MariaDB, MySQL or SQLite has a trigger. MySQL hides the triggers from a user who lacks
+    /// the TRIGGER privilege.
+    func hasTrigger(on table: SQLTable) throws(SQLError) -> Bool {
+        let schema = table.parts.dropLast().last.map(SQLValue.text) ?? .null
+        let query: SQLStatement =
+            product == .sqlite
+            ? "SELECT 1 FROM sqlite_master WHERE type = 'trigger' AND tbl_name = \(table.name) COLLATE NOCASE"
+            : """
+            SELECT 1 FROM information_schema.triggers
+            WHERE event_object_table = \(table.name) AND event_object_schema = COALESCE(\(schema), DATABASE())
+            """
+        return try !rows(query).isEmpty
+    }
+
     /// Returns the columns of a table or subquery. `source` is the SQL text that follows FROM.
     func columns(in source: String) throws(SQLError) -> [TableColumn] {
         let columns = try start("SELECT * FROM \(sql: source) WHERE 1 = 0")

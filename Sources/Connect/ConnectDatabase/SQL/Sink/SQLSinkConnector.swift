@@ -37,13 +37,15 @@ final class SQLSinkConnector: VerifiableSink {
     }
 }
 
-/// A task that commits each batch to the database before `put` returns.
+/// A task that commits each batch to the database before `put` returns, except for deferred records.
 final class SQLSinkTask: SinkTask {
     private let settings: SinkSettings
     private let context: any SinkTaskContext
     private let warnings: TaskWarnings
     private let connections: ConnectionProvider
     private var writer: TableWriter?
+    /// The records at the end of the previous batch that are neither written nor skipped yet.
+    private var deferred: [SinkRecord] = []
     private var consecutiveFailures = 0
 
     init(_ settings: SinkSettings, context: any SinkTaskContext) throws(ConnectError) {
@@ -56,7 +58,7 @@ final class SQLSinkTask: SinkTask {
     }
 
     func put(_ records: [SinkRecord]) throws(ConnectError) {
-        guard !records.isEmpty else { return }
+        guard !records.isEmpty || !deferred.isEmpty else { return }
         do {
             try context.interruption.runCancellable(connections.cancellation) {
                 do {
@@ -85,70 +87,28 @@ final class SQLSinkTask: SinkTask {
         }
     }
 
+    func preCommit(_ current: [SinkPartition: Int64]) -> [SinkPartition: Int64] {
+        var offsets = current
+        for record in deferred where record.offset < offsets[record.origin] ?? 0 {
+            offsets[record.origin] = record.offset
+        }
+        return offsets
+    }
+
+    func close(_ partitions: [SinkPartition]) {
+        deferred.removeAll { partitions.contains($0.origin) }
+    }
+
     func stop() { writer = nil }
 
-    /// Writes records. If the batch is rejected, this method bisects the batch to find and report each invalid record.
+    /// Writes the deferred records and a new batch. If the batch has no control record for a rejected record, that
+    /// record and its successors are deferred once, because the next batch may have a control record.
     private func write(_ records: [SinkRecord], with writer: TableWriter) throws {
-        var cause: any Error
-        do { return try writer.write(records) } catch  where error.isCausedByRecord {
-            cause = error
-        }
-        guard records.count == 1 else {
-            try write(Array(records[..<(records.count / 2)]), with: writer)
-            return try write(Array(records[(records.count / 2)...]), with: writer)
-        }
-        // A restart can resolve a foreign key violation, because another task may write the referenced row meanwhile.
-        let mayResolve = (cause as? SQLError)?.isForeignKeyViolation == true
-        let belongsToRecord =
-            (cause as? SQLError)?.belongsToRecord(in: settings.database.product) ?? true
-        if let error = cause as? SQLError, settings[SinkSettings.hidesDatabaseMessages] {
-            cause = SQLError(.data, "The database rejected the record", sqlState: error.sqlState)
-        }
-        let message =
-            "The record at offset \(records[0].offset) of \(records[0].origin) cannot be written. \(cause)"
-        guard belongsToRecord else {
-            throw ConnectError(
-                .failed, message,
-                remedy:
-                    "The sink does not skip the record, because the cause may be in the database. Check the table's "
-                    + "partitions, sequences and triggers.")
-        }
-        guard let reporter = context.errantRecordReporter else {
-            throw ConnectError(
-                mayResolve ? .failed : .data, message,
-                remedy:
-                    "Correct the cause and restart the task, or configure a dead-letter topic to skip such records."
-            )
-        }
-        try reporter.report(records[0], error: ConnectError(.data, message))
-    }
-}
-
-extension SQLError {
-    /// Returns true if an error of the kind `data` is known to result from the values of the row. The databases use
-    /// some of the same codes for their own state, and the error of a trigger can have any cause.
-    fileprivate func belongsToRecord(in product: SQLProduct) -> Bool {
-        func mentions(_ texts: String...) -> Bool {
-            texts.contains { message.firstRange(of: $0) != nil }
-        }
-        if product == .sqlite {
-            return mentions("constraint failed", "datatype mismatch", "too big", "cannot store")
-        }
-        // A statement inside a trigger has failed, for example because it violates a constraint of an audit table.
-        if mentions("PL/pgSQL"), !mentions(" RAISE") { return false }
-        switch sqlState ?? "" {
-        // A trigger has raised an error, a subquery has returned several rows, or a sequence is exhausted.
-        case "P0001", "45000", "21000", "2200H": return false
-        // PostgreSQL also reports a full table and an imminent transaction ID wraparound as an exceeded limit.
-        case "54000": return mentions("index row", "row is too big", "too long")
-        case "23514": return !mentions("no partition of relation")
-        // MariaDB's error 167 means that an AUTO_INCREMENT column is exhausted.
-        default: return number != 167
-        }
-    }
-
-    /// True if a statement has violated a foreign key. Only PostgreSQL has a separate SQLSTATE for this error.
-    fileprivate var isForeignKeyViolation: Bool {
-        sqlState == "23503" || message.lowercased().contains("foreign key constraint fail")
+        let all = deferred + records
+        var batch = BatchWriter(all, writer: writer, reporter: context.errantRecordReporter)
+        guard let stop = try batch.write(all.indices) else { return deferred = [] }
+        let wasDeferred = stop.index < deferred.count
+        deferred = Array(all[stop.index...])
+        if wasDeferred { throw stop.error }
     }
 }

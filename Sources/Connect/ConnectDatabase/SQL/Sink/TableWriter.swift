@@ -12,11 +12,11 @@ final class TableWriter {
     /// Whether the writer may create and alter tables. The verification sets this property to false.
     var changesTables = true
 
-    private let connection: any SQLConnection
-    private let settings: SinkSettings
+    let connection: any SQLConnection
+    let settings: SinkSettings
     private let encoder: ValueEncoder
     private let warnings: TaskWarnings
-    private let reader: RowChangeReader
+    let reader: RowChangeReader
     private var plans: [RecordShape: WritePlan] = [:]
 
     init(_ connection: any SQLConnection, settings: SinkSettings, warnings: TaskWarnings) {
@@ -113,7 +113,7 @@ final class TableWriter {
 
     /// Runs a statement of a plan, and returns the number of rows that the statement matched.
     @discardableResult
-    private func execute(_ statement: SQLStatement, of plan: WritePlan) throws -> Int {
+    func execute(_ statement: SQLStatement, of plan: WritePlan) throws -> Int {
         try plan.inSessionTimeZone(of: connection) {
             try settings.database.address.explainingPermissionErrors {
                 try connection.execute(statement)
@@ -125,7 +125,7 @@ final class TableWriter {
     }
 
     /// Returns a table's columns, or nil if the table is missing. The lookup needs a transaction for its search path.
-    private func columns(of table: SQLTable) throws -> [TableColumn]? {
+    func columns(of table: SQLTable) throws -> [TableColumn]? {
         try connection.transaction { try connection.columns(of: table) }
     }
 
@@ -194,7 +194,7 @@ final class TableWriter {
         }
     }
 
-    private func columnIndex(of field: SinkField, in columns: [TableColumn]) -> Int? {
+    func columnIndex(of field: SinkField, in columns: [TableColumn]) -> Int? {
         columns.firstIndex { $0.name == field.name }
             ?? columns.index(named: settings.database.columnName(field.name))
     }

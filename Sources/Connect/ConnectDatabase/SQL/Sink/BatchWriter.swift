@@ -1,0 +1,132 @@
+internal import ConnectAPI
+internal import SQLClient
+
+/// A writer of one batch, which skips a rejected record only if the rejection belongs to that record (decision 0435).
+///
+/// A rejection that may come from the table needs a *control record*: a later record of the batch that the same table
+/// accepts. The writer stops at a rejected record that has no control record.
+struct BatchWriter {
+    /// The first record that was neither written nor skipped, and the error that fails the task because of that record.
+    typealias Stop = (index: Int, error: ConnectError)
+
+    private let records: [SinkRecord]
+    private let writer: TableWriter
+    private let reporter: (any ErrantRecordReporter)?
+    /// The index of the latest control record of each target. The search for a control record begins at that index.
+    private var controlIndexes: [TableWriter.Target: Int] = [:]
+
+    init(_ records: [SinkRecord], writer: TableWriter, reporter: (any ErrantRecordReporter)?) {
+        (self.records, self.writer, self.reporter) = (records, writer, reporter)
+    }
+
+    /// Writes a range of the records. If the database rejects the range, this method bisects the range to find each
+    /// rejected record. Returns nil if all records were written or skipped.
+    mutating func write(_ range: Range<Int>) throws -> Stop? {
+        guard let cause = try rejection(of: range) else { return nil }
+        guard range.count > 1 else { return try handleRejection(cause, at: range.lowerBound) }
+        let middle = range.lowerBound + range.count / 2
+        if let stop = try write(range.lowerBound..<middle) { return stop }
+        return try write(middle..<range.upperBound)
+    }
+
+    /// Writes records in one transaction. Returns the error if the records were rejected.
+    private func rejection(of range: Range<Int>) throws -> (any Error)? {
+        do { try writer.write(Array(records[range])) } catch  where error.isCausedByRecord {
+            return error
+        }
+        return nil
+    }
+
+    private mutating func handleRejection(_ firstCause: any Error, at index: Int) throws -> Stop? {
+        var cause = firstCause
+        try checkMayBelongToRecord(cause, at: index)
+        guard let reporter else {
+            // A restart can resolve a foreign key violation, because another task may write the referenced row.
+            throw ConnectError(
+                (cause as? SQLError)?.isForeignKeyViolation == true ? .failed : .data,
+                message(for: cause, at: index),
+                remedy:
+                    "Correct the cause and restart the task, or configure a dead-letter topic to skip such records."
+            )
+        }
+        if try writer.mayBeCausedByTable(cause, of: records[index]) {
+            guard try hasControlRecord(after: index) else {
+                let remedy =
+                    "The sink does not skip the record until the table accepts a later record, because the cause may "
+                    + "be in the table. Check the table's columns, sequences and triggers."
+                return (
+                    index, ConnectError(.failed, message(for: cause, at: index), remedy: remedy)
+                )
+            }
+            // Write the record again, because the table may have been corrected before the control record's trial.
+            guard let repeated = try rejection(of: index..<index + 1) else { return nil }
+            cause = repeated
+            try checkMayBelongToRecord(cause, at: index)
+        }
+        try reporter.report(
+            records[index], error: ConnectError(.data, message(for: cause, at: index)))
+        return nil
+    }
+
+    private func checkMayBelongToRecord(_ cause: any Error, at index: Int) throws(ConnectError) {
+        guard (cause as? SQLError)?.mayBelongToRecord(in: writer.connection.product) == false else {
+            return
+        }
+        throw ConnectError(
+            .failed, message(for: cause, at: index),
+            remedy:
+                "The sink does not skip the record, because the cause may be in the database. Check the table's "
+                + "partitions, sequences and triggers.")
+    }
+
+    private mutating func hasControlRecord(after index: Int) throws -> Bool {
+        guard let target = writer.target(of: records[index]) else { return false }
+        for candidate in max(index + 1, controlIndexes[target] ?? 0)..<records.count
+        where try writer.target(of: records[candidate]) == target
+            && writer.acceptsInTrial(records[candidate])
+        {
+            controlIndexes[target] = candidate
+            return true
+        }
+        return false
+    }
+
+    private func message(for cause: any Error, at index: Int) -> String {
+        var shown = cause
+        if let error = cause as? SQLError, writer.settings[SinkSettings.hidesDatabaseMessages] {
+            shown = SQLError(.data, "The database rejected the record", sqlState: error.sqlState)
+        }
+        let record = records[index]
+        return
+            "The record at offset \(record.offset) of \(record.origin) cannot be written. \(shown)"
+    }
+}
+
+extension SQLError {
+    /// Returns false if an error of the kind `data` is known to result from the state of the database, even if the
+    /// table accepts other records.
+    fileprivate func mayBelongToRecord(in product: SQLProduct) -> Bool {
+        func mentions(_ texts: String...) -> Bool {
+            texts.contains { message.firstRange(of: $0) != nil }
+        }
+        if product == .sqlite {
+            return mentions("constraint failed", "datatype mismatch", "too big", "cannot store")
+        }
+        // A statement inside a trigger has failed, for example because it violates a constraint of an audit table.
+        if isRaisedInFunction, !mentions(" RAISE") { return false }
+        switch sqlState ?? "" {
+        // A trigger has raised an error, a subquery has returned several rows, or a sequence is exhausted.
+        case "P0001", "45000", "21000", "2200H": return false
+        // PostgreSQL also reports a full table and an imminent transaction ID wraparound as an exceeded limit.
+        case "54000": return mentions("index row", "row is too big", "too long")
+        case "23514": return !mentions("no partition of relation")
+        // MariaDB's error 167 means that an AUTO_INCREMENT column is exhausted.
+        default: return number != 167
+        }
+    }
+
+    /// True if a statement has violated a foreign key. Only PostgreSQL has a separate SQLSTATE for this error.
+    fileprivate var isForeignKeyViolation: Bool {
+        sqlState == "23503" || message.lowercased().contains("foreign key constraint fail")
+    }
+}

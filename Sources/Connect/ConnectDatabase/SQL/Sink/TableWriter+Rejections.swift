@@ -1,0 +1,86 @@
+internal import ConnectAPI
+internal import SQLClient
+
+/// The methods with which the sink decides whether a rejection belongs to a record or to its table (decision 0435).
+extension TableWriter {
+    /// The table of a record, and the kind of statement that applies the record.
+    struct Target: Hashable {
+        let table: SQLTable
+        let action: RowChange.Action
+    }
+
+    /// The error with which a trial ends, so that its transaction is rolled back.
+    private struct TrialEnded: Error { let hasWrittenRow: Bool }
+
+    /// Returns the target of a record, or nil if the record is invalid or the sink ignores the record.
+    func target(of record: SinkRecord) -> Target? {
+        guard let (change, _) = validChange(for: record) else { return nil }
+        return Target(table: settings.table(for: RecordShape(change)), action: change.action)
+    }
+
+    /// Returns the change and the fields of a record, or nil if the sink ignores the record or if no table could accept
+    /// the record. The caller needs no error, because writing the record reports that error.
+    private func validChange(for record: SinkRecord) -> (RowChange, [SinkField])? {
+        do {
+            guard let change = try reader.change(for: record) else { return nil }
+            return (change, try SinkField.fields(of: RecordShape(change), settings: settings))
+        } catch {
+            return nil
+        }
+    }
+
+    /// Returns true if more than the record's values can have caused a rejection: a trigger, a column that the table
+    /// lacks, or a required column that the record lacks. The table may then reject every record.
+    func mayBeCausedByTable(_ cause: any Error, of record: SinkRecord) throws -> Bool {
+        guard let (change, fields) = validChange(for: record) else { return false }
+        // Read the catalog again, because the table may have changed since the plan was made.
+        let table = settings.table(for: RecordShape(change))
+        guard let columns = try columns(of: table) else { return false }
+        let written = fields.compactMap { columnIndex(of: $0, in: columns) }
+        guard written.count == fields.count else { return true }
+        guard let error = cause as? SQLError, let plan = try writePlan(for: RecordShape(change))
+        else { return false }
+        let hasInvalidNull = try zip(written, plan.encodeRow(change.record).values).contains {
+            $1 == .null && columns[$0].isRequired && !columns[$0].isAutoIncrement
+        }
+        if hasInvalidNull { return false }
+        let omitsRequiredColumn =
+            (plan.operation == .insert || plan.operation == .upsert)
+            && columns.indices.contains { columns[$0].isRequired && !written.contains($0) }
+        if omitsRequiredColumn, error.isConstraintViolation(in: connection.product) { return true }
+        // Only PostgreSQL states whether an error comes from a trigger.
+        return try connection.product == .postgres
+            ? error.isRaisedInFunction : connection.hasTrigger(on: table)
+    }
+
+    /// Returns true if the database accepts a record. The record is written in a transaction that is rolled back.
+    func acceptsInTrial(_ record: SinkRecord) throws -> Bool {
+        do {
+            guard let change = try reader.change(for: record),
+                let plan = try writePlan(for: RecordShape(change))
+            else { return false }
+            let statement = plan.makeStatement([try plan.encodeRow(change.record).values])
+            return try connection.transaction { () throws -> Bool in
+                let count = try execute(statement, of: plan)
+                if connection.product == .postgres {
+                    try connection.execute("SET CONSTRAINTS ALL IMMEDIATE")
+                }
+                throw TrialEnded(hasWrittenRow: count > 0)
+            }
+        } catch let end as TrialEnded {
+            return end.hasWrittenRow
+        } catch  where error.isCausedByRecord {
+            return false
+        }
+    }
+}
+
+extension SQLError {
+    /// True if a PL/pgSQL function, such as a trigger, has raised the error or has run the statement that failed.
+    var isRaisedInFunction: Bool { message.firstRange(of: "PL/pgSQL") != nil }
+
+    /// MariaDB's error 1364 means that a column has no default value. SQLite's errors have no SQLSTATE.
+    fileprivate func isConstraintViolation(in product: SQLProduct) -> Bool {
+        product == .sqlite || number == 1364 || sqlState?.hasPrefix("23") == true
+    }
+}
