@@ -16,7 +16,7 @@ struct TableCheckLedgerTests {
 
     /// Returns the states of the tables, such as `a DIFFERS!`. An exclamation mark stands for a warning.
     private func summary(_ ledger: TableCheckLedger, runsChecks: Bool = true) -> String {
-        ledger.statuses(runsChecks: runsChecks).map {
+        ledger.statuses(connector: "shop", runsChecks: runsChecks).map {
             "\($0.table) \($0.state.rawValue)\($0.warning == nil ? "" : "!")"
         }.joined(separator: ", ")
     }

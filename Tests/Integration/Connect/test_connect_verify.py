@@ -78,7 +78,8 @@ class CapturedTables(VerificationTestCase):
         self.assertIn(f"kafka_connect_source_table_differing_rows{{{labels}}} 111", self.worker.metrics())
         self.assertIn(f'source_table_verification_state{{{labels},state="differs"}} 1', self.worker.metrics())
         report = run("connect", "status", "shown", "--url", self.worker.url).stdout
-        self.assertRegex(report, r"(?s)public.items +DIFFERS +20\S+ +111\n.*differs from its topic in 111 rows")
+        self.assertRegex(report, r"public.items +DIFFERS +20\S+ +111 +DDL has changed the table")
+        self.assertRegex(report, r"differs from its topic in 111 rows.*martlet connect verify shown --repair")
         self.assert_repairs(111)
         self.assertEqual(self.repaired_keys(), list(range(100, 321, 2)))
         self.wait_for_tables({"public.items": "VERIFIED"})

@@ -38,20 +38,25 @@ extension TableCheckLedger {
 
     /// Returns the status of each table, with the tables that need attention first.
     ///
+    /// - Parameter connector: The connector's name, for the commands that the warnings recommend.
     /// - Parameter runsChecks: False if no background thread performs the requested checks.
     /// - Parameter skipsRowChanges: True if the connector discards some changes, so that no table remains verified.
-    package func statuses(runsChecks: Bool, skipsRowChanges: Bool = false) -> [TableStatus] {
+    package func statuses(connector: String, runsChecks: Bool, skipsRowChanges: Bool = false)
+        -> [TableStatus]
+    {
         let all = entries.sorted { $0.key < $1.key }.map {
             var entry = $1
             if skipsRowChanges, entry.outcome == .equal {
                 entry.outcome = .exempt("The setting skipped.operations omits rows of the table.")
             }
-            return Self.status(of: $0, entry: entry, runsChecks: runsChecks)
+            return Self.status(of: $0, entry: entry, connector: connector, runsChecks: runsChecks)
         }
         return TableStatus.State.allCases.flatMap { state in all.filter { $0.state == state } }
     }
 
-    private static func status(of table: String, entry: Entry, runsChecks: Bool) -> TableStatus {
+    private static func status(of table: String, entry: Entry, connector: String, runsChecks: Bool)
+        -> TableStatus
+    {
         var (state, detail, warning) = (TableStatus.State.unverified, String?.none, String?.none)
         let event = entry.suspicion.map { " \($0)." } ?? ""
         switch entry.outcome {
@@ -63,11 +68,12 @@ extension TableCheckLedger {
                 detail =
                     "Kafka has deleted the topic's oldest records, which may explain the differences."
             }
+            if detail == nil { detail = entry.suspicion.map { "\($0)." } }
             guard !mayHaveExpired || entry.suspicion != nil else { break }
             warning =
                 "The table \(table) differs from its topic in \(rows) \(rows == 1 ? "row" : "rows").\(event) "
                 + (repairObstacle
-                    ?? "Run martlet connect verify with --repair, or set verification.mode=repair.")
+                    ?? "Run martlet connect verify \(connector) --repair, or set verification.mode=repair.")
         case .unverifiable(let cause), .failed(let cause), .exempt(let cause): detail = cause
         }
         if runsChecks, entry.request != nil, entry.failures < failuresMax {
@@ -76,7 +82,7 @@ extension TableCheckLedger {
         if state == .unverified, entry.suspicion != nil {
             warning =
                 "The topic of the table \(table) may be incomplete, and has not been verified.\(event) \(detail ?? "") "
-                + "Run martlet connect verify, or accept the risk with the signal clear-warnings."
+                + "Run martlet connect verify \(connector), or accept the risk with the signal clear-warnings."
         }
         return TableStatus(
             table: table, state: state, checkedAt: entry.checkedAt,

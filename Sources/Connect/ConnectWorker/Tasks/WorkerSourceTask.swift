@@ -216,7 +216,8 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             let settings = checks.settings
             services.publish(
                 tables: ledger.statuses(
-                    runsChecks: settings.mode != .off, skipsRowChanges: settings.skipsRowChanges))
+                    connector: services.connectorName, runsChecks: settings.mode != .off,
+                    skipsRowChanges: settings.skipsRowChanges))
             verified?.publishedVersion = ledger.version
         }
         guard connection.hasUnconfirmedRecords else { return }

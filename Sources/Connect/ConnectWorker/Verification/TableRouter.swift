@@ -42,9 +42,10 @@ final class TableRouter {
         listedNames = Set(tables.map(\.name))
         let unknown = options.tables.first { !listedNames.contains($0) }
         if let unknown, options.backgroundRate == nil {
+            let example = tables.first { $0.name.hasSuffix(".\(unknown)") } ?? tables.first
             throw ConnectError(
                 .failed, "The connector captures no table named \(unknown).",
-                remedy: "Use a qualified name, such as \(tables.first?.name ?? "public.orders").")
+                remedy: "Use a qualified name, such as \(example?.name ?? "public.orders").")
         }
         let ownTopics = Set(tables.filter { options.selects($0.name) }.map(\.topic))
         let routed = try route(tables, thatMayUse: ownTopics)

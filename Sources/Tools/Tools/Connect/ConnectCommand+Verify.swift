@@ -35,7 +35,12 @@ extension ConnectCommand {
             response = try await worker.send("GET", path)
         }
         if let error = response["error"]?.string { throw .failed(error) }
-        print(response, or: VerificationReport(response).lines)
+        var lines = VerificationReport(response).lines
+        if response["outcome"]?.string == "different", !arguments.has("repair") {
+            lines.append(
+                "To repair the topics of a capture connector, repeat the command with --repair.")
+        }
+        print(response, or: lines)
         return response["outcome"]?.string == "equal" ? ExitCode.success : ExitCode.failure
     }
 }

@@ -88,7 +88,7 @@ struct ConnectorStatus {
             let warned = status.tasks.count { $0["warnings"] != nil }
             let counts =
                 stalledStates.map { state in (states.count { $0 == state }, state.lowercased()) }
-                + [(warned, "with warnings")]
+                + [(warned, warned == 1 ? "task has warnings" : "tasks have warnings")]
             let notes: [String] =
                 (status.connector["warnings"] == nil ? [] : ["connector has warnings"])
                 + counts.filter { $0.0 > 0 }.map { "\($0.0) \($0.1)" }
