@@ -89,8 +89,8 @@ extension SQLConnection {
         return try rows(query).first?.first?.isTrue == true
     }
 
-    /// Returns true if a table of MariaDB, MySQL or SQLite has a trigger. MySQL hides the triggers from a user who lacks
-    /// the TRIGGER privilege.
+    /// Returns true if a table of MariaDB, MySQL or SQLite has a trigger. MySQL hides the triggers from a user who
+    /// lacks the TRIGGER privilege.
     func hasTrigger(on table: SQLTable) throws(SQLError) -> Bool {
         let schema = table.parts.dropLast().last.map(SQLValue.text) ?? .null
         let query: SQLStatement =
