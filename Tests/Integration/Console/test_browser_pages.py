@@ -43,7 +43,7 @@ class Smoke(SingleNodeCase):
 
 class TieredTopics(BrowserTestCase):
     def test_the_page_of_a_tiered_topic_shows_its_remote_size_and_a_failed_read(self):
-        bucket = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-bucket-"))
+        bucket = self.enterClassContext(tempfile.TemporaryDirectory(prefix="martlet-bucket-"))
         cluster = self.start(TieredCluster(1, f"file://{bucket}"))
         cluster.create_tiered_topic("orders")
         self.open(cluster, "topics", "orders")
@@ -55,7 +55,7 @@ class TieredTopics(BrowserTestCase):
 
 class LostTieredStorageConfigs(BrowserTestCase):
     def test_the_page_of_a_topic_that_has_lost_its_tiered_storage_configs_shows_a_warning(self):
-        bucket = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-bucket-"))
+        bucket = self.enterClassContext(tempfile.TemporaryDirectory(prefix="martlet-bucket-"))
         cluster = self.start(TieredCluster(1, f"file://{bucket}"))
         node = cluster.nodes[1]
         metadata = os.path.join(node.properties["log.dirs"], "__cluster_metadata-0")
