@@ -398,6 +398,7 @@ $(BUILD)/roots/%:
 	mv $@.partial $@
 
 dist-test: test-packages dist $(BUILD)/roots/bookworm $(BUILD)/roots/trixie ## test the files of `make dist` on minimal Debian 12 and 13 systems, as root; BINARY=path skips compiling, TESTS=names
+	@$(INSTALL_PACKAGES) systemd-container
 	Tests/Distribution/run $(DIST) $(BUILD)/roots $(TESTS)
 
 # The copy of the binary is removed afterwards, so that a later `docker build` does not use a stale one.

@@ -11,6 +11,17 @@ import unittest
 DIST = pathlib.Path(os.environ["MARTLET_DIST"])
 ROOTS = pathlib.Path(os.environ["MARTLET_ROOTS"])
 SCENARIO = pathlib.Path(__file__).with_name("scenario")
+BACKUP_PAGE = pathlib.Path(__file__).parents[2] / "docs" / "operations" / "backup-deployments.md"
+# The only job of a booted system. The system shuts down when the script has ended.
+SCRIPT_UNIT = """
+[Unit]
+SuccessAction=exit
+FailureAction=exit
+[Service]
+Type=oneshot
+ExecStart=bash -euxo pipefail /root/script
+StandardOutput=append:/root/script.log
+"""
 TIMEOUT = 600
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
 
@@ -52,6 +63,17 @@ class MinimalSystem:
         if not has_network:
             namespaces += ["--net", "sh", "-c", 'ip link set lo up && exec "$@"', "sh"]
         return output_of(*namespaces, "chroot", self.root, "bash", "-euc", f"cd; {script}", env=ENVIRONMENT)
+
+    def boot(self, script):
+        """Boots the system with systemd and without a network, and runs a script as root."""
+        (self.root / "root/script").write_text(f"trap 'journalctl --unit=martlet* --lines=40' ERR\n{script}")
+        (self.root / "etc/systemd/system/script.service").write_text(SCRIPT_UNIT)
+        container = ["systemd-nspawn", "--register=no", "--keep-unit", "--private-network", "--directory", self.root]
+        try:
+            output_of(*container, "--boot", "--", "--unit=script.service")
+        except AssertionError as error:
+            error.add_note((self.root / "root/script.log").read_text()[-8000:])
+            raise
 
     def install(self, packages):
         self.shell(f"apt-get update && apt-get install --yes --no-install-recommends {packages}", has_network=True)
@@ -97,6 +119,26 @@ class MinimalSystem:
         self.run_scenario("/usr/bin")
         self.assertEqual(self.shell("stat --format %U /var/lib/martlet"), "martlet\n")
         self.shell("apt-get purge --yes martlet && test ! -e /usr/bin/martlet && test ! -e /etc/martlet")
+
+    def test_the_documented_commands_restore_the_node_from_the_backup_service(self):
+        self.install("./martlet_*.deb systemd sudo")
+        start, restore = re.findall(r"(?s)```sh\n(.*?)```", BACKUP_PAGE.read_text().partition("## Debian package")[2])
+        self.boot(f"""
+            topic='--bootstrap-server localhost:9092 --topic events'
+            wait_for_point() {{
+              timeout 120 sh -c "until martlet backup list --from $1 | grep '^events  *1  *1$'; do sleep 1; done"
+            }}
+            systemctl enable --now martlet
+            {start}
+            martlet topics $topic --create --partitions 1
+            echo kept | martlet console-producer $topic
+            wait_for_point file:///var/lib/martlet-backup
+            {restore}
+            [ "$(timeout 120 martlet console-consumer $topic --from-beginning --max-messages 1)" = kept ]
+            sed -i 's|^BACKUP_URL=.*|&/restored|' /etc/martlet/backup.env
+            systemctl start martlet-backup
+            wait_for_point file:///var/lib/martlet-backup/restored
+        """)
 
     def test_wheel_runs_in_a_virtual_environment(self):
         self.install("python3-venv")

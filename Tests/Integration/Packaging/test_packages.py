@@ -184,8 +184,10 @@ class PackageTests(Page):
         node.wait(TIMEOUT)
 
         page = read(ROOT, "docs", "operations", "backup-deployments.md")
-        restore = re.search(r"(?m)^sudo -u martlet (martlet restore .*)$", page)[1].replace("/etc/martlet/", "")
-        self.shell(f"{settings}\nurl=$BACKUP_URL\nrm -r data\n{tools}/{restore}")
+        restore = re.search(r"(?m)^sudo -u martlet (.*martlet restore .*)$", page)[1].replace("/etc/martlet/", "./")
+        with open(os.path.join(self.directory, "backup.env"), "w") as file:
+            file.write(settings)
+        self.shell(f"rm -r data\nPATH={tools}:$PATH {restore}")
         process, output = self.background(["bash", "-euc", start])
         self.wait_for("broker start", process, output, lambda: "Kafka Server started" in read(output))
         topic = f"--bootstrap-server localhost:{BASE} --topic events"
