@@ -70,7 +70,8 @@ PARTS = {
     "streams": (streams.compare, 260, 25),
     "streams-recovery": (streams.recover, 40, 2),
     "tiered": (tiered_storage.measure, 190, 130),
-    "tiered-latency": (tiered_storage.measure_paced_latency, 30, 35),
+    "tiered-latency": (tiered_storage.measure_paced_latency, 15, 50),
+    "tiered-read-ahead": (tiered_storage.measure_read_ahead, 150, 0),
 }
 QUICK = ("loads", "start", "idle")
 WORKLOAD_SECONDS = (3, 4)
@@ -138,6 +139,7 @@ def plan(options):
             "streams-recovery": [options.state_mb],
             "tiered": [options.programs],
             "tiered-latency": [options.programs],
+            "tiered-read-ahead": [options.programs],
         }
         tasks += [
             (name, first + more * runs, functools.partial(part, report, runs, *arguments.get(name, [])))

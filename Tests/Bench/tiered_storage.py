@@ -15,7 +15,7 @@ from unittest import mock
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Interop"))
 
-from confluent_kafka import Producer  # noqa: E402
+from confluent_kafka import Consumer, Producer, TopicPartition  # noqa: E402
 
 import aiven  # noqa: E402
 import distribution  # noqa: E402
@@ -36,10 +36,11 @@ DOWNLOAD_CONNECTIONS, DOWNLOAD_RANGE = 10, 8 << 20
 ARCHIVE = Load(client="librdkafka", records=1_000_000, partitions=1)
 STEADY = Load(client="librdkafka", records=200_000, partitions=1, rate=10_000, linger=0)
 # The rate of the paced remote reads in bytes per second, which leaves about half of two cores idle.
-PACED_RATE = 50_000_000
+PACED_RATE = 20_000_000
 CONSUMERS, REMOTE_SEGMENTS = 200, 1_000_000
 SEGMENT_BYTES, CACHE_BYTES = 64 << 20, 256 << 20
 METADATA_COUNT = "kafka_server_brokertopicmetrics_remotelogmetadatacount"
+REMOTE_BYTES = [f"kafka_server_brokertopicmetrics_remote{kind}bytes_total" for kind in ("copy", "fetch")]
 # The warm-up rounds after which the JIT compiler has optimized Kafka's read path.
 KAFKA_WARM_UP_READS = 5
 
@@ -50,6 +51,8 @@ class DelayingRelay:
     def __init__(self, target_port):
         self.target_port, self.listener = target_port, socket.create_server(("127.0.0.1", 0), backlog=256)
         self.port = self.listener.getsockname()[1]
+        # The size in bytes of each piece of the responses so far.
+        self.response_sizes = []
         threading.Thread(target=self.accept, daemon=True).start()
 
     def close(self):
@@ -76,11 +79,11 @@ class DelayingRelay:
                 server.shutdown(socket.SHUT_WR)
             responses.join()
 
-    @staticmethod
-    def copy_responses(server, client):
+    def copy_responses(self, server, client):
         output, input = os.pipe()
         with contextlib.suppress(OSError), open(output), open(input, "w"):
             while count := os.splice(server.fileno(), input, 1 << 20):
+                self.response_sizes.append(count)
                 while count:
                     count -= os.splice(output, client.fileno(), count)
             client.shutdown(socket.SHUT_WR)
@@ -121,12 +124,17 @@ def download(port, keys):
     return received / 1e6 / (time.monotonic() - began)
 
 
-def produce_p99(cluster, load, programs, is_tiered=False):
+@contextlib.contextmanager
+def steady_topic(cluster, **configs):
     topic = f"steady-{time.monotonic_ns()}"
-    cluster.create_topic(topic, remote_storage_enable=str(is_tiered).lower(), segment_bytes=SEGMENT_BYTES // 4)
-    p99 = send(load, cluster.bootstrap, topic, programs)["percentiles"]["99"]
+    cluster.create_topic(topic, segment_bytes=SEGMENT_BYTES // 4, **configs)
+    yield topic
     cluster.tool("topics", "--delete", "--topic", topic)
-    return p99
+
+
+def produce_p99(cluster, load, programs):
+    with steady_topic(cluster) as topic:
+        return send(load, cluster.bootstrap, topic, programs)["percentiles"]["99"]
 
 
 @contextlib.contextmanager
@@ -240,39 +248,116 @@ def idle_seconds():
         return sum(map(int, file.readline().split()[4:6])) / os.sysconf("SC_CLK_TCK")
 
 
+def measure_phase(cluster, load, programs, **configs):
+    """Runs the producer. Returns its p99 in ms, the idle time of the cores in percent, and the rate in MB/s at which
+    the broker has uploaded segments and served remote records meanwhile."""
+
+    def counters():
+        return time.monotonic(), idle_seconds(), sum(value(cluster.nodes[1], name) for name in REMOTE_BYTES)
+
+    with steady_topic(cluster, **configs) as topic:
+        # The writeback of the previous phase must not delay the producer.
+        os.sync()
+        before = counters()
+        p99 = send(load, cluster.bootstrap, topic, programs)["percentiles"]["99"]
+        seconds, idle, remote_bytes = (end - start for start, end in zip(before, counters()))
+    return p99, 100 * idle / seconds / os.cpu_count(), remote_bytes / 1e6 / seconds
+
+
+def download_at_paced_rate(port, key):
+    """Downloads one range of an object without the broker, and waits until the range is due at `PACED_RATE`."""
+    due = time.monotonic() + DOWNLOAD_RANGE / PACED_RATE
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as connection:
+        connection.request("GET", f"/{BUCKET}/{key}", headers={"Range": f"bytes=0-{DOWNLOAD_RANGE - 1}"})
+        assert len(connection.getresponse().read()) == DOWNLOAD_RANGE
+    time.sleep(max(0, due - time.monotonic()))
+
+
 def measure_paced_latency(table, runs, programs):
-    """Measures the produce latency during uploads and remote reads, at rates that leave the cores half idle."""
+    """Measures the produce latency during uploads and remote reads, at rates that leave the cores half idle.
+
+    The control downloads from the store at the same rate, but without the broker. It shows how much the store and its
+    client delay the producer merely because they share its cores.
+    """
     if not WEED:
         print("Tiered storage was not measured on S3, because SeaweedFS is not installed.", flush=True)
         return
-    # The archive is larger than the cache, so each pass downloads the archive again.
-    archive, steady = replace(ARCHIVE, records=320_000), replace(STEADY, records=24_000, rate=3_000, size=4_096)
-    phases = ("alone", "while uploading", f"during remote reads at {PACED_RATE // 10**6} MB/s")
-    p99, idle = ({phase: [] for phase in phases} for _ in range(2))
-
-    def measure_phase(phase, **options):
-        began, idle_before = time.monotonic(), idle_seconds()
-        p99[phase].append(produce_p99(cluster, steady, programs, **options))
-        idle[phase].append(100 * (idle_seconds() - idle_before) / (time.monotonic() - began) / os.cpu_count())
-
+    steady = replace(STEADY, records=7_500, rate=1_500, size=8_192)
+    # The consumer reads for slightly longer than the producer writes.
+    archive = replace(ARCHIVE, records=int(PACED_RATE * (steady.records / steady.rate + 1.5)) // ARCHIVE.size)
     with (
-        cluster_on_s3(archive, programs) as (cluster, store, _),
+        cluster_on_s3(archive, programs) as (cluster, store, relay),
         cluster.broker_config("remote.log.manager.fetch.max.bytes.per.second", PACED_RATE),
     ):
         # In production, the store and the consumer have their own machines, and do not compete with the producer.
         lower_priority_of_store(store.process.pid)
-        for _ in range(runs):
-            # The writeback of the previous phase must not delay the producer.
-            os.sync()
-            measure_phase(phases[0])
-            with reading_repeatedly(partial(read_archive, cluster, archive, programs), os.SCHED_IDLE):
-                measure_phase(phases[2])
-            measure_phase(phases[1], is_tiered=True)
-    for phase in phases:
-        table.row(f"tiered: produce p99 {phase}", p99[phase], "ms")
-        table.row("  idle time of the cores", idle[phase], "%", digits=0)
-        if phase != phases[0]:
-            table.row("  p99 / p99 alone", [a / b for a, b in zip(p99[phase], p99[phases[0]])], "x")
+        key = min(key for key in store.keys("bench") if key.endswith(".log"))
+        readers = {
+            "remote reads": partial(read_archive, cluster, archive, programs),
+            "control": partial(download_at_paced_rate, relay.port, key),
+        }
+        for name, is_synced in ("synced", "true"), ("not synced", "false"):
+            measure = partial(measure_phase, cluster, steady, programs, flush_before_ack=is_synced)
+            results = {phase: [] for phase in ("alone", "uploads", *readers)}
+            for _ in range(runs):
+                # A restart empties the broker's cache.
+                cluster.kill_and_restart()
+                results["alone"].append(measure())
+                results["uploads"].append(measure(remote_storage_enable="true"))
+                for phase, read_once in readers.items():
+                    with reading_repeatedly(read_once, os.SCHED_IDLE):
+                        results[phase].append(measure())
+            print_phases(table, name, results)
+
+
+def print_phases(table, name, results):
+    alone = [p99 for p99, _, _ in results["alone"]]
+    for phase, figures in results.items():
+        p99, idle, remote_rate = map(list, zip(*figures))
+        table.row(f"tiered: produce p99, {name}, {phase}", p99, "ms")
+        table.row("  idle time of the cores", idle, "%", digits=0)
+        if phase != "alone":
+            table.row("  uploads and remote reads of the broker", remote_rate, "MB/s", digits=0)
+            table.row("  p99 / p99 alone", [a / b for a, b in zip(p99, alone)], "x")
+
+
+def measure_read_ahead(table, _, programs):
+    """Measures the bytes that the broker downloads for each byte that it delivers. A slow consumer stops early, so its
+    result includes the records that were read ahead in vain."""
+    record_bytes, seconds = 100_000, 20
+    with cluster_on_s3(replace(ARCHIVE, records=1_000), programs) as (cluster, _, relay):
+        node = cluster.nodes[1]
+        for partitions, records in (1, 1_000), (200, 3_000):
+            topic, producer = f"read-{partitions}", Producer({**cluster.client, "batch.num.messages": 1})
+            cluster.create_topic(topic, partitions, remote_storage_enable="true")
+            for number in range(records):
+                producer.produce(topic, bytes(record_bytes), partition=number % partitions)
+            assert producer.flush(600) == 0
+            cluster.alter_topic(topic, "local.retention.ms=1")
+            for partition in range(partitions):
+                segments = partial(local_segments, node, topic, partition)
+                eventually(lambda: segments() == [records // partitions], "the uploads", timeout=600)  # noqa: B023
+            for rate in 300_000, 3_000_000, None:
+                # A restart empties the broker's cache.
+                cluster.kill_and_restart()
+                relay.response_sizes.clear()
+                count = min(records, rate * seconds // record_bytes) if rate else records
+                consume(cluster, topic, partitions, count, rate and record_bytes / rate)
+                delivered = value(node, REMOTE_BYTES[1])
+                speed = f"{rate / 1e6:g} MB/s" if rate else "full speed"
+                name = f"tiered: downloaded / delivered, {partitions} partitions, {speed}"
+                table.row(name, sum(relay.response_sizes) / delivered, "x", f"{delivered / 1e6:.0f} MB delivered")
+
+
+def consume(cluster, topic, partitions, count, pause):
+    """Reads `count` records with a small prefetch, and waits `pause` seconds after each record."""
+    settings = {"group.id": "paced", "enable.auto.commit": False, "queued.max.messages.kbytes": 1_024}
+    with contextlib.closing(Consumer({**cluster.client, **settings, "fetch.queue.backoff.ms": 10})) as consumer:
+        consumer.assign([TopicPartition(topic, partition, 0) for partition in range(partitions)])
+        for _ in range(count):
+            record = consumer.poll(120)
+            assert record is not None and not record.error(), record and record.error()
+            time.sleep(pause or 0)
 
 
 def measure_on_s3(table, runs, archive, steady, programs):
