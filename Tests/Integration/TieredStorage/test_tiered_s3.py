@@ -22,6 +22,7 @@ from support.storage.object_store import (
     needs_seaweedfs,
 )
 from support.storage.tiering import (
+    RECORD_SIZE,
     TIERED_TOPIC,
     TIMEOUT,
     TieredCluster,
@@ -129,7 +130,7 @@ class OnSeaweedFS(TieredTestCase):
         self.cluster.create_tiered_topic("orders", 30)
         self.assertIn("libcurl", maps.read_text())
 
-    def test_a_sequential_reader_causes_large_requests_and_a_single_fetch_downloads_one_block(self):
+    def test_the_downloads_stay_close_to_the_delivered_bytes_and_grow_to_large_requests(self):
         def downloads():
             """Returns the byte ranges that the broker has requested from the segment since its upload."""
             requests = self.proxy.requests[upload_requests:]
@@ -137,11 +138,14 @@ class OnSeaweedFS(TieredTestCase):
             bounds = (each.headers["Range"].removeprefix("bytes=").split("-") for each in reads)
             return sorted((int(first), int(last) + 1) for first, last in bounds)
 
-        block, group = 2 << 20, 8 << 20
+        smallest, group = 64 << 10, 8 << 20
         self.start(1, self.url("ahead")).start(TIMEOUT).create_tiered_topic("orders", 2700, segment_bytes=100 << 20)
         upload_requests = len(self.proxy.requests)
-        eventually(lambda: self.cluster.fetch("orders", 0)[0]["Records"], "records of the segment")
-        self.assertEqual(downloads(), [(0, block)])
+        delivered = 0
+        while delivered < 4 << 20:
+            offset = delivered // RECORD_SIZE
+            delivered += len(eventually(lambda at=offset: self.cluster.fetch("orders", at)[0]["Records"], "records"))
+            self.assertLessEqual(downloads()[-1][1], 1.3 * delivered + 2 * smallest)
 
         # The requests grow with the bytes that the consumer has read, and no byte is downloaded twice.
         self.assert_reads("orders", range(2700))

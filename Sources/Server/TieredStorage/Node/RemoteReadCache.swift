@@ -169,7 +169,7 @@ final class RemoteReadCache: Sendable {
     func setReaderCount(_ count: Int) { state.withLock { $0.readerCount = count } }
 
     /// The preferred size in bytes of the smallest download.
-    var downloadBytesMin: Int { min(blockBytes, max(blockBytes / 8, Self.entryBytesMin)) }
+    var downloadBytesMin: Int { min(blockBytes, max(blockBytes / 32, Self.entryBytesMin)) }
 
     /// Returns the preferred size in bytes of the download for a waiting reader. The size halves with each quarter of
     /// the cache that unread records occupy, so that the downloads of several hundred readers fit into the cache.

@@ -197,6 +197,7 @@ extension TieredPartition {
             else { return cursor }
             manager.chargeRead(batch.sizeInBytes)
             cursor.advance(past: batch)
+            cursor.sequentialBytes += batch.sizeInBytes
         }
     }
 

@@ -15,7 +15,7 @@ struct SegmentCursor {
     var nextOffset: Offset
     /// The highest last offset that the next batch may have, if the position comes from the offset index.
     var indexedOffset: Offset?
-    /// The number of bytes that the consecutive reads before this position have returned.
+    /// The number of bytes that the consecutive reads before this position have returned or skipped.
     var sequentialBytes = 0
 
     /// Creates a cursor at the start of `metadata`.
@@ -92,6 +92,7 @@ extension CachedSegment {
         -> RecordBatchHeader?
     {
         guard cursor.position < size else { return nil }
+        sequentialBytes = cursor.sequentialBytes
         if let indexed = cursor.indexedOffset,
             try plausibleHeader(at: cursor.position)?.lastOffset ?? Offset(.max) > indexed
         {

@@ -38,6 +38,9 @@ struct CachedSegment {
     var waiter: ReadWaiter?
     /// The value of `RemoteReadRequest.hasWaited` for this read.
     var hasWaited = true
+    /// The number of bytes that this reader has read without a seek. A download exceeds the bytes that the reader needs
+    /// by at most a quarter of this number, or by the smallest download.
+    var sequentialBytes = 0
     /// The entries that this reader has used. Their positions do not overlap, so a response contains exactly the bytes
     /// that were verified, even if the cache replaces an entry during the read.
     private var sources: [Source] = []
@@ -209,10 +212,11 @@ struct CachedSegment {
                 continue
             }
             let start = next
+            let sizeLimit = min(
+                service.readCache.downloadBytes(now: loop.now),
+                max(sequentialBytes / 4, positions.upperBound - start))
             let entry =
-                cachedRange(at: start, ranges)
-                ?? ranges.download(
-                    at: start, sizeLimit: service.readCache.downloadBytes(now: loop.now))
+                cachedRange(at: start, ranges) ?? ranges.download(at: start, sizeLimit: sizeLimit)
             next = entry.upperBound
             for later in sources where later.positions.lowerBound > start {
                 next = min(next, later.positions.lowerBound)
