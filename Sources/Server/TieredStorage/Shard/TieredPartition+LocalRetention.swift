@@ -90,15 +90,15 @@ extension TieredPartition {
         }
     }
 
-    /// True if the store has not responded to the latest check in time, or has returned an error other than a missing
-    /// object.
+    /// True if the store has not responded to the latest check in time, or is temporarily unavailable. Any other
+    /// error, such as a missing bucket, can mean that the local segments are the only copy.
     private var isStoreUnreachable: Bool {
         guard let failure = confirming.failure else {
             return confirming.isRunning
                 && context.loop.now - confirmationTime > Self.fullDiskTimeout
         }
         guard case .store(let kind) = failure.cause else { return false }
-        return kind != .noSuchKey
+        return kind == .unavailable || kind == .tooManyRequests
     }
 
     /// Checks the remote segments that cover the offsets, and deletes each local segment once it is covered.
