@@ -40,6 +40,11 @@ public struct RestoreBoundary: Hashable, Sendable {
         endOffsets.indices.contains(Int(partition)) ? endOffsets[Int(partition)] : .zero
     }
 
+    /// Returns true if the source cluster has uploaded a segment.
+    public func isOfSource(_ segment: RemoteSegmentMetadata) -> Bool {
+        segment.lastEpoch < firstEpoch
+    }
+
     /// Returns true if the restored cluster must not index a segment that was found in the bucket.
     ///
     /// - Parameter localStart: The start of the replica's local log, or nil if the replica has lost its log. A segment
@@ -49,6 +54,6 @@ public struct RestoreBoundary: Hashable, Sendable {
         _ segment: RemoteSegmentMetadata, of partition: Int32, localStart: Offset? = nil
     ) -> Bool {
         let end = endOffset(of: partition)
-        return segment.lastEpoch < firstEpoch && segment.endOffset >= min(end, localStart ?? end)
+        return isOfSource(segment) && segment.endOffset >= min(end, localStart ?? end)
     }
 }

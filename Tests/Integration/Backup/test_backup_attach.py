@@ -62,6 +62,25 @@ class AttachedRestore(BackupTestCase):
         self.assert_reads("orders", [*range(100), *range(200, 204)])
         self.assertLessEqual(segments.items(), self.contents().items())
 
+    def test_the_restored_cluster_keeps_its_records_whatever_other_clusters_do_in_the_bucket(self):
+        self.back_up(self.source)
+        other = self.new_cluster(PORT_BASE + 20)
+        for cluster in self.target, other:
+            self.restore(cluster, "--attach")
+        self.source.delete_records("orders", 26)
+        eventually(lambda: objects_in(self.bucket, "orders", "deleted"), "the deletion mark")
+        self.source.nodes[1].kill()
+        self.start_restored(self.target)
+        self.target.fill("orders", range(200, 202))
+
+        # The other restored cluster has the same leader epochs, and uploads other records with the same offsets.
+        self.start_restored(other)
+        other.bucket_tool("tiered-storage", "take-over")
+        other.fill("orders", range(300, 340))
+        eventually(lambda: local_segments(other.nodes[1], "orders") == [130], "the uploads of the other cluster")
+        self.target.kill_and_restart(LIMIT)
+        self.assert_reads("orders", [*range(100), 200, 201])
+
     def test_records_whose_segments_are_deleted_or_differ_from_the_backup_are_restored_to_the_disks(self):
         for topic in "expired", "changed":
             self.source.create_tiered_topic(topic, 60)

@@ -110,11 +110,19 @@ extension TieredPartition {
         let discovery = SegmentDiscovery(
             of: name, logEnd: log.logEndOffset, leaderEpoch: leaderEpoch, service: service,
             context: context, completion: completion)
-        if let boundary = restoreBoundary {
-            let (number, localStart) = (
-                name.key.partition, log.logEndOffset > .zero ? log.logStartOffset : nil
-            )
-            discovery.isExcluded = { boundary.excludes($0, of: number, localStart: localStart) }
+        let (number, boundary) = (name.key.partition, restoreBoundary)
+        let localStart = log.logEndOffset > .zero ? log.logStartOffset : nil
+        // A read-only cluster uploads nothing. A segment that reaches into its own records therefore belongs to another
+        // cluster, even if the leader epochs are equal.
+        let ownRecordsStart = context.isBucketReadOnly && log.size > 0 ? localStart : nil
+        discovery.isExcluded = { segment in
+            ownRecordsStart.map { segment.endOffset >= $0 } == true
+                || boundary?.excludes(segment, of: number, localStart: localStart) == true
+        }
+        // The source cluster of a restore may have deleted records that the restore has left in the bucket.
+        if let boundary, let localStart, log.earliestOffset < localStart {
+            let attached = log.earliestOffset..<localStart
+            discovery.isNeeded = { boundary.isOfSource($0) && attached.overlaps($0.offsets) }
         }
         return discovery
     }

@@ -28,6 +28,8 @@ final class SegmentDiscovery {
     private var timer: TimerID?
     /// Returns true if a segment in the bucket must stay out of the index.
     var isExcluded: (RemoteSegmentMetadata) -> Bool = { _ in false }
+    /// Returns true if the log needs a segment even if another cluster has marked the segment as deleted.
+    var isNeeded: (RemoteSegmentMetadata) -> Bool = { _ in false }
 
     /// - Parameter completion: Called once. It receives nil if the replica may rely on the metadata.
     init(
@@ -152,7 +154,8 @@ final class SegmentDiscovery {
                     + Remedy.raiseLeaderEpochs.description
             )
         case .success(let segment):
-            return RemoteLogEvent.Change.indexing(segment, isDeleted: listed.isDeleted)
+            return RemoteLogEvent.Change.indexing(
+                segment, isDeleted: listed.isDeleted && !isNeeded(segment))
         }
     }
 }

@@ -30,12 +30,12 @@ struct IndexRepair {
 
     /// Returns the segments that the repair adds: the segments that fill `gaps`, and the segments whose deletion the
     /// owner must complete. The other segments are not needed, because their records are in the leader's local log or
-    /// below the log start offset.
+    /// below the log start offset. A deletion is never completed for a segment whose offsets the log lacks.
     static func selected(among unindexed: [StoredTopic.Segment], gaps: [Range<Offset>])
         -> [StoredTopic.Segment]
     {
         unindexed.filter {
-            $0.listed.isDeleted || gaps.contains(where: $0.metadata.offsets.overlaps)
+            $0.listed.isDeleted != gaps.contains(where: $0.metadata.offsets.overlaps)
         }
     }
 
