@@ -24,7 +24,7 @@ package struct BackupAccess: Sendable {
     package static let acceptLossFlag = Flag(
         "accept-loss", .value("regex"),
         "Accept that the topics that match lack records, because the records were lost in the cluster, "
-            + "could not be read, or are in a damaged object.")
+            + "could not be read, are in a damaged object, or have expired since the point.")
 
     /// The number of 16 MiB S3 parts in a full backup object, which is slightly larger than 32 MiB.
     private static let partsPerObject = 3
@@ -133,7 +133,7 @@ package struct BackupAccess: Sendable {
         async throws(ToolFailure)
         -> RestoreVerdict
     {
-        var verdict = RestoreVerdict(source.point)
+        var verdict = RestoreVerdict(source.point, now: SystemClock.wall())
         let missing = source.chain.missingObject?.sequence ?? .max
         guard readsChunks || source.sequences.contains(missing) else { return verdict }
         verdict.lostRanges = try await read(

@@ -60,7 +60,7 @@ package enum BackupCommand: Tool {
 
     private static func chains(of backup: BackupAccess) async throws(ToolFailure) -> [ChainListing]
     {
-        let chains = try await backup.perform { $0.listChains(then: $1) }
+        let chains = try await backup.perform { $0.listChainsOfOneCluster(then: $1) }
         guard !chains.isEmpty else {
             throw .failed("\(backup.location.url) contains no backup. Check the URL.")
         }
@@ -140,6 +140,7 @@ package enum BackupCommand: Tool {
                 "to": lost.offsets.upperBound.rawValue - 1,
             ]
         }
+        let expired: [String] = verdict.expiredTopics.map(\.text)
         let timeline: [JSONValue] = newest.state.timeline.events.map(\.json)
         return [
             "clusterId": newest.manifest.clusterID, "chains": entries,
@@ -147,6 +148,7 @@ package enum BackupCommand: Tool {
             "topics": newest.topicCount, "partitions": newest.partitions.count,
             "groups": newest.groupCount, "omissions": verdict.warnings, "contents": contents,
             "losses": losses, "unread": unread, "damaged": damaged, "timeline": timeline,
+            "expired": expired,
         ]
     }
 

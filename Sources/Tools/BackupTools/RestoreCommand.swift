@@ -60,6 +60,11 @@ package enum RestoreCommand: Tool {
             try await TopicRestore(url: url, arguments, on: host).run(replicationFactor: factor)
             return ExitCode.success
         }
+        guard arguments.has("config") else {
+            throw .usage(
+                "Pass --config to restore a node, or --topic to restore topics into a running cluster."
+            )
+        }
         let node = try StorageTool.nodeConfiguration(arguments, host)
         var formatter = try StorageTool.formatter(
             for: node, arguments, clusterID: arguments.value("cluster-id"))

@@ -128,8 +128,13 @@ struct RestoreDrill {
                 differences.append("The restored \(name) does not have the offsets of the point.")
                 continue
             }
+            let earliest = try await offset(.earliest, of: name, in: source)
+            if earliest < cut.lowerBound {
+                differences.append(
+                    "The source's \(name) starts at offset \(earliest.rawValue), before the point.")
+            }
             guard !cut.isEmpty else { continue }
-            let start = max(cut.lowerBound, try await offset(.earliest, of: name, in: source))
+            let start = max(cut.lowerBound, earliest)
             let end = try await offset(.latest, of: name, in: source)
             if end < cut.upperBound {
                 differences.append(

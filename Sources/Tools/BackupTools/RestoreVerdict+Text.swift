@@ -12,8 +12,14 @@ extension RestoreVerdict {
             "\($0.sentence) This point lacks records that --time \($0.before.iso8601) has."
         }
         let unread = unreadPartitions.map { $0.unread.sentence(for: $0.partition) }
+        let expired = expiredTopics.map {
+            "The retention.ms of \($0) has passed since this point, so a restored cluster deletes the topic's "
+                + "records. To keep them, start the cluster with a large log.retention.check.interval.ms and raise "
+                + "the retention, or use restore --topic."
+        }
+        let sentences = [lost, unread, lostRanges.map(\.sentence), expired, warnings].joined()
         return TextTable.fitted([["TOPIC", "PARTITIONS", "OFFSETS"]] + rows)
-            + (lost + unread + lostRanges.map(\.sentence) + warnings).map { "Warning: \($0)" }
+            + sentences.map { "Warning: \($0)" }
     }
 
     func print(to output: ToolOutput) {
@@ -45,7 +51,9 @@ extension BackupTimeline.Event {
         case .recreated: "\(topic) was deleted and created again \(period), when it had \(size)."
         case .rewound:
             "\(topic) returned to an earlier state \(period), in partitions that had \(size)."
-        case .shortened: "Retention or DeleteRecords removed \(size) of \(topic) \(period)."
+        case .deletedEarly:
+            "DeleteRecords or a lowered retention removed \(size) of \(topic) \(period)."
+        case .shortened: "Retention removed \(size) of \(topic) \(period)."
         case .unlistedLosses: "More topics, which had \(size), were deleted or rewound \(period)."
         case .outage: "The backup took no point \(period)."
         case .clockSetBack:

@@ -28,6 +28,12 @@ struct RestoredTopic {
         (self.name, self.target, self.point) = (name, target, point)
         partitions = point.partitions.filter { $0.log.partition.topic == name }
         guard !partitions.isEmpty else {
+            let events = point.state.timeline.events
+            if let removal = events.last(where: { $0.kind == .removed && $0.topic == name }) {
+                throw .failed(
+                    "The restore point \(point.time.iso8601) has no topic \(name). \(removal.sentence) "
+                        + "Pass --time \(removal.before.iso8601) or an earlier time.")
+            }
             let names = Set(point.partitions.map(\.log.partition.topic.text)).sorted()
             throw .failed(
                 "The restore point \(point.time.iso8601) has no topic \(name). If the topic was "
@@ -64,11 +70,20 @@ struct RestoredTopic {
 
     /// The configs of the new topic while it is being filled. With these configs, the topic accepts and keeps every
     /// record. The exact value of `max.message.bytes` identifies this restore.
-    private func temporaryConfigs(keepsOffsets: Bool) -> [(key: String, value: String)] {
-        [
+    private func temporaryConfigs(keepsOffsets: Bool, liftsTimestampLimits: Bool = true)
+        -> [(key: String, value: String)]
+    {
+        var configs: [(key: String, value: String)] = [
             (Self.sizeLimitKey, sizeLimit), ("cleanup.policy", "delete"), ("retention.ms", "-1"),
             ("retention.bytes", "-1"), ("message.timestamp.type", "CreateTime"),
-        ] + (keepsOffsets ? [(RestoreSettings.producerName, String(producerID.rawValue))] : [])
+        ]
+        for side in ["before", "after"] where liftsTimestampLimits {
+            configs.append(("message.timestamp.\(side).max.ms", String(Int64.max)))
+        }
+        if keepsOffsets {
+            configs.append((RestoreSettings.producerName, String(producerID.rawValue)))
+        }
+        return configs
     }
 
     var alreadyExists: ToolFailure {
@@ -78,7 +93,7 @@ struct RestoredTopic {
     }
 
     /// Creates the new topic, and returns whether the records can keep their offsets. Apache Kafka rejects the config
-    /// that allows this.
+    /// that allows this, and Kafka before 3.6 also rejects the configs for the limits of timestamps.
     func create(_ admin: Admin, replicationFactor: Int?) async throws(ToolFailure) -> Bool {
         let brokerCount = try await requireSuccess(await admin.describeCluster()).nodes.count
         let factor =
@@ -87,13 +102,14 @@ struct RestoredTopic {
         var keepsOffsets = partitions.allSatisfy {
             $0.cut.offsets.upperBound <= PartitionRewriter.keptOffsetMax
         }
+        var liftsTimestampLimits = true
         while true {
+            let configs = temporaryConfigs(
+                keepsOffsets: keepsOffsets, liftsTimestampLimits: liftsTimestampLimits)
             let new = NewTopic(
                 name: target, partitionCount: Int32(partitions.count),
                 replicationFactor: Int16(clamping: factor),
-                configs: temporaryConfigs(keepsOffsets: keepsOffsets).map {
-                    ConfigSetting($0.key, $0.value)
-                })
+                configs: configs.map { ConfigSetting($0.key, $0.value) })
             do {
                 try await admin.createTopics([new])
                 return keepsOffsets
@@ -101,6 +117,8 @@ struct RestoredTopic {
                 switch error {
                 case .rejected(.topicAlreadyExists, _): throw alreadyExists
                 case .rejected(.invalidConfig, _) where keepsOffsets: keepsOffsets = false
+                case .rejected(.invalidConfig, _) where liftsTimestampLimits:
+                    liftsTimestampLimits = false
                 default: throw ToolFailure(error)
                 }
             }

@@ -47,15 +47,19 @@ struct TopicRestore {
 
     func run(replicationFactor: Int?) async throws(ToolFailure) {
         let (filters, size) = try await examineBackup()
+        let admin = try await host.admin(arguments)
+        var writer = TopicWriter(
+            admin, timeout: try host.clientConfiguration(arguments).operationTimeout)
+        let missing = try await checkTargets(of: &writer, admin, replicationFactor)
         guard !arguments.has("dry-run") else {
             return host.output.line(
                 "One replica of each partition needs about \(TextFormatting.size(size)) in total. This was a "
                     + "dry run. Nothing was changed.")
         }
-        let admin = try await host.admin(arguments)
-        var writer = TopicWriter(
-            admin, timeout: try host.clientConfiguration(arguments).operationTimeout)
-        try await prepareTargets(of: &writer, admin, replicationFactor)
+        for topic in missing {
+            let keepsOffsets = try await topic.create(admin, replicationFactor: replicationFactor)
+            writer.begin(topic, keepsOffsets: keepsOffsets)
+        }
         try await forEachPart("writing") { part in
             guard case .records(let chunk) = part, let filter = filters[chunk.log] else { return }
             try await writer.add(filter.committedBatches(in: chunk), to: chunk.log)
@@ -132,13 +136,19 @@ struct TopicRestore {
         }
     }
 
-    /// Creates the new topics, or finds the position of an interrupted restore. Creates no topic unless all topics can
-    /// be restored.
-    private func prepareTargets(
+    /// Throws unless the cluster can receive all topics. Finds the positions of an interrupted restore, and returns the
+    /// topics that must be created. Changes nothing.
+    private func checkTargets(
         of writer: inout TopicWriter, _ admin: Admin, _ replicationFactor: Int?
     )
-        async throws(ToolFailure)
+        async throws(ToolFailure) -> [RestoredTopic]
     {
+        let brokerCount = try await requireSuccess(await admin.describeCluster()).nodes.count
+        guard replicationFactor ?? 0 <= brokerCount else {
+            throw .failed(
+                "Nothing was restored, because --replication-factor exceeds the number of brokers, which is "
+                    + "\(brokerCount).")
+        }
         let existing = Set(try await requireSuccess(await admin.listTopics()).map(\.name))
         let client = try host.clientConfiguration(arguments)
         for topic in topics where existing.contains(topic.target) {
@@ -151,10 +161,7 @@ struct TopicRestore {
                 lastRecords: last)
         }
         try await requireInactiveGroups(admin)
-        for topic in topics where !existing.contains(topic.target) {
-            let keepsOffsets = try await topic.create(admin, replicationFactor: replicationFactor)
-            writer.begin(topic, keepsOffsets: keepsOffsets)
-        }
+        return topics.filter { !existing.contains($0.target) }
     }
 
     private func lastRecords(

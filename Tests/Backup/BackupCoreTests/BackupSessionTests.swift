@@ -111,6 +111,20 @@ struct BackupSessionTests {
         #expect(fetchOffset == Offset(differs ? 0 : 2))
     }
 
+    @Test(arguments: [Int64(0), 5])
+    mutating func `deleted records that return are part of the backup again`(returned: Int64) throws
+    {
+        session.receive(logStarts: [partition: Offset(5)], now: Timestamp(0))
+        try fetch(5)
+        try fetch(6)
+        session.receive(logStarts: [partition: Offset(6)], now: Timestamp(0))
+        try restart()
+        session.receive(logStarts: [partition: Offset(returned)], now: Timestamp(0))
+        _ = session.takeObject()
+        // The chain has the records from offset 5 on, so a lower start needs a new copy.
+        #expect(session.state.logStarts == [LogID(returned < 5 ? 1 : 0): Offset(returned)])
+    }
+
     @Test mutating func `a log is copied again if all brokers report a lower leader epoch`() throws
     {
         try fetch(0, epoch: LeaderEpoch(3))

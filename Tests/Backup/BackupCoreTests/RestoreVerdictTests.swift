@@ -25,6 +25,7 @@ struct RestoreVerdictTests {
     private var previous: WrittenPoint?
     private var points: [RestorePoint] = []
     private var compactedLogs: Set<LogID> = []
+    private var oldestChain = Int64.max
     private var configs = [
         "cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1",
     ]
@@ -64,11 +65,11 @@ struct RestoreVerdictTests {
         if format == 2 {
             next.timeline = BackupTimeline(
                 of: WrittenPoint(manifest, next), after: previous, interval: .seconds(5),
-                compactedLogs: compactedLogs)
+                compactedLogs: compactedLogs, oldestChain: oldestChain)
         }
         let changes = next.changes(since: manifest.isCheckpoint ? BackupState() : state)
-        // The empty timeline and the later fields have ten bytes, which format 1 lacks.
-        manifest.stateChanges = format == 2 ? changes : changes[0..<changes.count - 10]
+        // The empty timeline and the later fields have 16 bytes, which format 1 lacks.
+        manifest.stateChanges = format == 2 ? changes : changes[0..<changes.count - 16]
         try state.apply(manifest)
         previous = WrittenPoint(manifest, state)
         points.append(try RestorePoint(manifest, state))
@@ -117,9 +118,22 @@ struct RestoreVerdictTests {
         beginChain()
         try addPoint([], atSecond: 3)
         #expect(losses == [.removed])
-        beginChain()
-        try addPoint([], atSecond: 4)
-        #expect(losses == [])
+        // A chain that replaces a damaged chain deletes no earlier chain.
+        for (second, oldest) in [(Int64(4), Int64(1)), (5, 2)] {
+            oldestChain = oldest
+            beginChain()
+            try addPoint([], atSecond: second)
+            #expect(losses.isEmpty == (oldest > 1))
+        }
+    }
+
+    @Test mutating func `a topic whose retention has passed since the point is a loss`() throws {
+        configs["retention.ms"] = "5000"
+        try addPoint([Log(), Log(topic: "unknown", id: 1)], atSecond: 1)
+        let topics = [nil, Timestamp(6_000), Timestamp(6_001)].map {
+            RestoreVerdict(points[0], now: $0).topicsWithLosses
+        }
+        #expect(topics == [[], [], ["t"]])
     }
 
     @Test mutating func `the deletion of an empty topic is not a loss`() throws {

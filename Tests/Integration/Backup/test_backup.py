@@ -321,9 +321,12 @@ class Contents(OneBroker):
         self.assertEqual((listing["topics"], listing["groups"]), (1, 1))
         for omission in ("credentials of ada", "topics secret", "cannot read __consumer_offsets", "describe hidden"):
             self.assertIn(omission, " ".join(listing["omissions"]))
-        verified = self.tool("backup", "verify", "--from", self.url).stdout
+        verify, accept = ["backup", "verify", "--from", self.url], ["--accept-loss", "orders"]
+        self.assertIn("lacks records of orders", self.refused(*verify))
+        verified = self.tool(*verify, *accept).stdout
+        self.assertIn("DeleteRecords or a lowered retention removed 10 offsets of orders", verified)
         self.assertEqual(re.findall(r"Offsets (.*?) were", verified), ["10 to 14 of orders-0", "0 to 2 of orders-1"])
-        target = self.replace_source()
+        target = self.replace_source(*accept)
         self.assertEqual([record[0] for record in read(target, "orders")], list(range(15, 20)))
         self.assertEqual(committed(target, "billing"), [7, 0])
 

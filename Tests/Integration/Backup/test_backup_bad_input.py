@@ -11,7 +11,7 @@ import time
 import unittest
 
 from support.clients.raw_client import crc32c
-from support.storage.backups import OneBroker, read
+from support.storage.backups import LIMIT, OneBroker, read
 from support.storage.small_disk import MIB, SKIP_REASON, SmallDisk
 
 
@@ -48,6 +48,20 @@ class BadInput(OneBroker):
         self.assertIn("does not decrypt", self.back_up(self.source, "--key-file", keys[1], check=False).stderr)
         expected = read(self.source, "orders")
         self.assertEqual(read(self.replace_source("--key-file", keys[0]), "orders"), expected)
+
+    def test_a_location_with_the_chains_of_two_clusters_is_rejected(self):
+        self.back_up(self.source)
+        time.sleep(1)
+        self.back_up(self.source, "--retention", "PT1S")
+        foreign = shutil.move(os.path.join(self.path, "chain-000002"), self.scratch)
+        shutil.rmtree(self.path)
+        other = self.cluster(1)
+        other.cluster_id = "AnotherClusterAnotherA"
+        self.back_up(other.start(LIMIT))
+        shutil.move(foreign, self.path)
+        restore = ["restore", "--from", self.url, "-c", other.nodes[1].config, "--dry-run"]
+        for command in restore, ["backup", "list", "--from", self.url], ["backup", "verify", "--from", self.url]:
+            self.assertRegex(self.refused(*command), "backups of two clusters: chain-000001.*chain-000002")
 
     def test_a_time_outside_the_backup_is_rejected_and_the_error_names_the_nearest_point(self):
         first, restore = self.two_points()
@@ -141,7 +155,7 @@ class BadInput(OneBroker):
         restore = ["restore", "--from", self.url, "-c", self.cluster(1).nodes[1].config]
         run = ["backup", "run", "--bootstrap-server", self.source.bootstrap, "--to", self.url, "--once"]
         for command in (restore, [*restore, "--time", times[4]], ["backup", "verify", "--from", self.url], run):
-            self.assertRegex(self.refused(*command), f"has backup format 4.*nearest point.*{times[1]}")
+            self.assertRegex(self.refused(*command), f"has backup format 5.*nearest point.*{times[1]}")
         self.tool(*restore, "--time", times[1])
 
     def test_the_nearest_point_is_in_the_previous_chain_if_the_first_object_of_a_chain_is_corrupt(self):

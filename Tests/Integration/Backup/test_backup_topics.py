@@ -20,12 +20,13 @@ class Topics(OneBroker):
             consumer.close()
 
     def test_deleted_topics_return_with_their_offsets_and_their_groups(self):
-        self.source.create_topic("payments", 1)
+        self.source.create_topic("payments", 1, message_timestamp_after_max_ms=1 << 50)
         producer = Producer(client_settings(self.source, transactional_id="paying"))
         producer.init_transactions(LIMIT)
         for number in range(4):
             producer.begin_transaction()
-            producer.produce("payments", str(number))
+            # The timestamps are further in the future than a broker accepts by default.
+            producer.produce("payments", str(number), timestamp=1 << 42)
             producer.flush(LIMIT)
             (producer.abort_transaction if number == 1 else producer.commit_transaction)(LIMIT)
         produce(self.source, "orders", [{"value": "purged", "partition": 1}] * 3)
@@ -46,7 +47,8 @@ class Topics(OneBroker):
         member = Consumer(client_settings(self.source, group_id="billing"))
         member.subscribe(["other"])
         self.until("the assignment", lambda: member.poll(0.1) or member.assignment())
-        self.assertIn("the groups billing have members", self.refused(*restore))
+        for more in [], ["--dry-run"]:
+            self.assertIn("the groups billing have members", self.refused(*restore, *more))
         self.assertNotIn("orders", self.admin("topics", "--list"))
         member.close()
 
@@ -57,6 +59,9 @@ class Topics(OneBroker):
             produce(self.source, topic, [{"value": "new", "partition": partition}])
             self.assertEqual(read(self.source, topic, partition)[-1], (offset, None, b"new"))
         self.assertIn("orders:0:3\n", self.admin("get-offsets", "--topic=orders", "--time=-2"))
+        # The restored topics have new IDs, but the backup no longer counts their deletion as a loss.
+        self.back_up(self.source)
+        self.assertEqual(self.listing()["losses"], [])
 
     def test_other_producers_are_rejected_while_a_restore_fills_a_topic(self):
         self.source.create_topic("filling", 1, restore_producer_id=1 << 62)

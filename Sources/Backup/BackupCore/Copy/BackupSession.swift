@@ -74,6 +74,8 @@ package struct BackupSession {
     /// The point with which the next point is compared. Until this chain has a point, the caller provides the newest
     /// point of the previous chain. The caller also provides the point of a chain that is continued.
     package var previousPoint: WrittenPoint?
+    /// The lowest number of a chain that the location still has. The timeline keeps the events from that chain on.
+    package var oldestChain = Int64.max
     /// The logs that were replaced since the previous point, because compaction overtook the backup.
     private var compactedLogs: Set<LogID> = []
     private var connectionCount = 0
@@ -101,6 +103,9 @@ package struct BackupSession {
                 log, progress: state.progress[id], lastBatch: state.lastBatches[id],
                 logStartOffset: state.logStarts[id] ?? state.cuts[id]?.offsets.lowerBound ?? .zero)
             trackers[log.partition]?.isBehind = true
+            // A state of format 3 or earlier does not record where the copy has started.
+            self.state.copyStarts[id] =
+                state.copyStarts[id] ?? trackers[log.partition]?.logStartOffset
             logIDs[log.partition] = id
         }
         partitions = trackers.keys.sorted()
@@ -202,12 +207,19 @@ package struct BackupSession {
             }
             if let offset = tracker.outOfRangeOffset, start <= offset {
                 copyAgain(tracker.log, because: .truncated(partition), now: now)
+            } else if start < tracker.logStartOffset, let id = logIDs[partition] {
+                // Deleted records have returned, for example with a volume snapshot. Later points must have them.
+                if start >= state.copyStarts[id] ?? .zero {
+                    trackers[partition]?.lowerLogStart(to: start)
+                } else {
+                    copyAgain(tracker.log, because: .truncated(partition), now: now)
+                }
             }
             trackers[partition]?.outOfRangeOffset = nil
+            guard let missed = trackers[partition]?.advanceLogStart(to: start) else { continue }
+            if let id = logIDs[partition] { state.copyStarts[id] = start }
             // A new copy begins at the log start offset, so the records before that offset are not reported as missed.
-            if let missed = trackers[partition]?.advanceLogStart(to: start),
-                missed.lowerBound > .zero || logIDs[partition].flatMap({ state.cuts[$0] }) != nil
-            {
+            if missed.lowerBound > .zero || logIDs[partition].flatMap({ state.cuts[$0] }) != nil {
                 notices.append(.recordsMissed(partition, missed))
             }
         }
@@ -306,6 +318,11 @@ package struct BackupSession {
             pendingChunks.append(
                 LogChunk(log: id, offsets: from..<tracker.progress.position, batches: read.batches))
             pendingBytes += read.batches.count
+            state.addToSummary(of: id, read.headers, logStart: tracker.logStartOffset)
+            // Only topic restores and the schema registry choose their own producer IDs.
+            if read.hasSelfAssignedProducer, partition.topic != SchemaIDs.topic {
+                state.retentionSummaries[id]?.isRestored = true
+            }
         }
         return true
     }
@@ -341,11 +358,18 @@ package struct BackupSession {
     /// Returns the content of the chain's next object. The caller must store every object, in order.
     package mutating func takeObject() -> (manifest: ObjectManifest, chunks: [LogChunk]) {
         (state.logs, state.progress, state.lastBatches, state.logStarts) = ([:], [:], [:], [:])
+        let earlier = state
+        (state.retentionSummaries, state.copiedBytes, state.copyStarts) = ([:], [:], [:])
         for (partition, id) in logIDs {
             state.logs[id] = trackers[partition]?.log
             state.progress[id] = trackers[partition]?.progress
             state.lastBatches[id] = trackers[partition]?.lastBatch
             state.logStarts[id] = trackers[partition]?.logStartOffset
+            state.copiedBytes[id] = earlier.copiedBytes[id]
+            state.copyStarts[id] = earlier.copyStarts[id] ?? .zero
+            state.retentionSummaries[id] = earlier.retentionSummaries[id] ?? RetentionSummary()
+            state.retentionSummaries[id]?.update(
+                logStart: state.logStarts[id] ?? .zero, limits: settings.retention[partition.topic])
         }
         let sequence = head.name.sequence + 1
         head.name = ObjectName(chain: head.name.chain, sequence: sequence)
@@ -373,7 +397,7 @@ package struct BackupSession {
         head.pointCount += 1
         state.timeline = BackupTimeline(
             of: WrittenPoint(head, state), after: previousPoint, interval: interval,
-            compactedLogs: compactedLogs)
+            compactedLogs: compactedLogs, oldestChain: oldestChain)
         (previousPoint, compactedLogs) = (WrittenPoint(head, state), [])
     }
 }

@@ -9,6 +9,8 @@ extension BackupTimeline {
     /// The key of the summary event, which replaces the oldest data losses when the timeline reaches its size limit.
     /// This key is lower than the keys of all other events.
     private static let unlistedKey: Int64 = -1
+    /// The suffix of the topics in which a Streams application deletes each record after it has processed the record.
+    private static let repartitionSuffix = "-repartition"
 
     /// Computes the timeline of the point `new` by comparing that point with the previous point.
     ///
@@ -16,16 +18,19 @@ extension BackupTimeline {
     ///   - old: The previous point, which can belong to an earlier chain, or nil for the first point of a backup.
     ///   - interval: The configured time between two points.
     ///   - compactedLogs: The logs of `old` that were copied again only because compaction overtook the backup.
+    ///   - oldestChain: The lowest number of a chain that has not been deleted.
     init(
         of new: WrittenPoint, after old: WrittenPoint?, interval: Duration,
-        compactedLogs: Set<LogID>
+        compactedLogs: Set<LogID>, oldestChain: Int64 = .max
     ) {
         self.init()
         pointDistanceMaxMs = max(
             Self.pointDistanceMin.inMilliseconds, interval.inMilliseconds * Self.outageFactor)
         guard let old else { return }
         entries = old.state.timeline.entries
-        if old.chain != new.chain { entries = entries.filter { $0.value.chain >= old.chain } }
+        if old.chain != new.chain {
+            entries = entries.filter { $0.value.chain >= min(old.chain, oldestChain) }
+        }
         var added: [Event] = []
         func add(_ kind: Event.Kind) {
             added.append(
@@ -38,9 +43,11 @@ extension BackupTimeline {
             added += Self.topicEvents(from: old, to: new, compactedLogs: compactedLogs)
         }
         let firstKey = (entries.keys.max() ?? Self.unlistedKey) + 1
-        added += replaceSmallerShortenings(by: Self.shortenings(from: old, to: new))
+        added += mergeRepeatedDeletions(Self.deletions(from: old, to: new), at: new.clockTime)
         for (index, event) in added.enumerated() { entries[firstKey + Int64(index)] = event }
-        if !added.isEmpty { clearLosses(ofTopicsIn: new.state) }
+        if entries.values.contains(where: { $0.isLoss(at: new.clockTime) }) {
+            clearLosses(ofTopicsIn: new.state)
+        }
         dropExcessEvents(at: new.clockTime)
     }
 
@@ -84,71 +91,93 @@ extension BackupTimeline {
                 if affected.isEmpty { continue }
             }
             let count = affected.offsetCount
+            let expiry =
+                RetentionLimits(configs: configs[topic] ?? [:])?.expiry(ofRecordAt: new.clockTime)
+                ?? never
             events.append(
                 Event(
                     kind: kind, chain: old.chain, before: old.time, after: new.time, topic: topic,
                     topicID: earlier.first?.log.topicID ?? .zero, offsetCount: count,
                     endOffsetSum: affected.endOffsetSum,
-                    lossExpiry: count > 0 ? expiry(configs[topic] ?? [:], new.clockTime) : .none))
+                    lossExpiry: count > 0 ? expiry : .none))
         }
         return events
     }
 
-    /// Returns an event for each topic that has lost more than half of its offsets because its log start offsets have
-    /// advanced. The backup cannot distinguish an intended deletion from a wrong retention or DeleteRecords request.
-    private static func shortenings(from old: WrittenPoint, to new: WrittenPoint) -> [Event] {
+    /// Returns an event for each topic whose log start offsets have advanced beyond the topic's retention, and for each
+    /// other topic of which retention has removed more than half.
+    private static func deletions(from old: WrittenPoint, to new: WrittenPoint) -> [Event] {
         let hasChanged = new.state.cuts.contains {
             $0.value.offsets.lowerBound != old.state.cuts[$0.key]?.offsets.lowerBound
         }
         guard hasChanged else { return [] }
         let newTopics = new.state.partitionsByTopic
         return old.state.partitionsByTopic.sorted { $0.key < $1.key }.compactMap { topic, earlier in
-            guard let later = newTopics[topic], later[0].log.topicID == earlier[0].log.topicID
+            guard let later = newTopics[topic], later[0].log.topicID == earlier[0].log.topicID,
+                !topic.text.hasSuffix(repartitionSuffix)
             else { return nil }
-            let removed = zip(earlier, later).map { earlier, later in
-                let offsets = earlier.cut.offsets
-                return earlier.limited(
-                    to: offsets.clamped(to: .zero..<later.cut.offsets.lowerBound))
-            }.offsetCount
-            guard removed > earlier.offsetCount / 2 else { return nil }
+            var removed: [RestorePoint.Partition] = []
+            var expiry = Timestamp.none
+            for (earlier, later) in zip(earlier, later) {
+                let start = later.cut.offsets.lowerBound
+                let offsets = earlier.cut.offsets.clamped(to: .zero..<start)
+                guard !offsets.isEmpty else { continue }
+                removed.append(earlier.limited(to: offsets))
+                var summary = old.state.retentionSummaries[earlier.id]
+                summary?.update(
+                    logStart: offsets.lowerBound,
+                    limits: new.state.retentionSummaries[later.id]?.limits)
+                let kept = summary?.expiry(
+                    ofRecordsBelow: start, remainingBytes: new.state.remainingBytes(of: later.id),
+                    now: new.clockTime)
+                expiry = max(expiry, kept ?? .none)
+            }
+            guard expiry != .none || removed.offsetCount > earlier.offsetCount / 2 else {
+                return nil
+            }
             return Event(
-                kind: .shortened, chain: old.chain, before: old.time, after: new.time, topic: topic,
-                topicID: earlier[0].log.topicID, offsetCount: removed)
+                kind: expiry == .none ? .shortened : .deletedEarly, chain: old.chain,
+                before: old.time, after: new.time, topic: topic, topicID: earlier[0].log.topicID,
+                offsetCount: removed.offsetCount, lossExpiry: expiry)
         }
     }
 
-    /// Keeps only the largest shortening of each topic, so that a topic with a short retention does not fill the
-    /// timeline. Removes the entries that `events` replace, and returns the events to add.
-    private mutating func replaceSmallerShortenings(by events: [Event]) -> [Event] {
-        events.filter { event in
-            guard
-                let known = entries.first(where: {
-                    $0.value.kind == .shortened && $0.value.topic == event.topic
-                })
-            else { return true }
-            guard event.offsetCount >= known.value.offsetCount else { return false }
-            entries[known.key] = nil
-            return true
+    /// Prevents that the repeated deletions of one topic fill the timeline. Only the largest shortening of a topic is
+    /// kept, and the early deletions within one chain are summed up. Removes the entries that `events` replace, and
+    /// returns the events to add.
+    private mutating func mergeRepeatedDeletions(_ events: [Event], at time: Timestamp) -> [Event] {
+        events.compactMap { event in
+            let found = entries.first {
+                $0.value.kind == event.kind && $0.value.topic == event.topic
+                    && (event.kind == .shortened || $0.value.chain == event.chain)
+            }
+            guard let (key, known) = found else { return event }
+            guard event.kind == .deletedEarly || event.offsetCount >= known.offsetCount else {
+                return nil
+            }
+            entries[key] = nil
+            guard known.isLoss(at: time) else { return event }
+            var sum = event
+            sum.before = known.before
+            sum.offsetCount = known.offsetCount.addingWithinFormatLimit(event.offsetCount)
+            sum.lossExpiry = max(known.lossExpiry, event.lossExpiry)
+            return sum
         }
     }
 
-    /// Returns the time at which retention deletes the records that a topic with these configs has at `time`.
-    private static func expiry(_ configs: [String: String], _ time: Timestamp) -> Timestamp {
-        let policies = (configs["cleanup.policy"] ?? "").split { $0 == "," || $0 == " " }
-        guard policies.contains("delete"), let text = configs["retention.ms"],
-            let retentionMs = Int64(text), retentionMs >= 0
-        else { return never }
-        return min(never, Timestamp(time.rawValue + min(retentionMs, never.rawValue)))
-    }
-
-    /// Clears the losses of the topics that have returned with their records, for example after an undeletion.
+    /// Clears the losses of the topics that have returned with their records, because they were undeleted or restored.
     private mutating func clearLosses(ofTopicsIn state: BackupState) {
-        var ends: [TopicID: Int64] = [:]
-        for partitions in state.partitionsByTopic.values where partitions[0].log.topicID != .zero {
-            ends[partitions[0].log.topicID] = partitions.endOffsetSum
+        let topics = state.partitionsByTopic
+        var byID: [TopicID: [RestorePoint.Partition]] = [:]
+        for partitions in topics.values where partitions[0].log.topicID != .zero {
+            byID[partitions[0].log.topicID] = partitions
         }
-        for (key, event) in entries where event.kind != .rewound {
-            guard let end = ends[event.topicID], end >= event.endOffsetSum else { continue }
+        for (key, event) in entries where event.kind == .removed || event.kind == .recreated {
+            let named = topics[event.topic] ?? []
+            let isRestored = named.contains { state.retentionSummaries[$0.id]?.isRestored == true }
+            guard let returned = byID[event.topicID] ?? (isRestored ? named : nil),
+                returned.endOffsetSum >= event.endOffsetSum
+            else { continue }
             entries[key]?.lossExpiry = .none
         }
     }

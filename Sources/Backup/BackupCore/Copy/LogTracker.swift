@@ -16,6 +16,10 @@ package struct LogTracker {
         package var maxProducerID = ProducerID.none
         /// The highest schema ID of each context, if the log belongs to the topic of the schema registry.
         var highestSchemaIDs: [String: Int64] = [:]
+        /// True if a batch has a producer ID that no controller allocates.
+        var hasSelfAssignedProducer = false
+        /// The base offset, the largest timestamp and the size in bytes of each new batch.
+        var headers: [(baseOffset: Offset, maxTimestamp: Timestamp, size: Int)] = []
     }
 
     /// The result of comparing the last copied batch with the leader's log.
@@ -32,7 +36,7 @@ package struct LogTracker {
     package private(set) var progress: LogProgress
     /// The batch that ends at `progress.position`, or nil if that batch was not copied.
     private(set) var lastBatch: BatchFingerprint?
-    /// The highest log start offset that any leader has reported.
+    /// The highest log start offset that any leader has reported since the last call of `lowerLogStart(to:)`.
     private(set) var logStartOffset: Offset
     /// The log start offset that the current leader has reported most recently. This offset decreases if a broker
     /// restarts from an earlier state, and also if a new leader has deleted fewer records than the previous leader.
@@ -125,6 +129,11 @@ package struct LogTracker {
         return commits.compactMapValues(\.value)
     }
 
+    /// Lowers the log start offset, because the leader has records again that were deleted before.
+    mutating func lowerLogStart(to start: Offset) {
+        (logStartOffset, confirmedEpoch) = (start, nil)
+    }
+
     /// Records the log start offset. Returns the offsets that were deleted before they were copied.
     package mutating func advanceLogStart(to start: Offset) -> Range<Offset>? {
         // A lower log start offset does not prove that the log has changed. The tracker therefore only requests a new
@@ -185,9 +194,13 @@ package struct LogTracker {
                 try batch.checkCRC()
                 let isCompacted = batch.baseOffset > next.position || !batch.header.hasAllRecords
                 read.recordCount += Int(batch.recordCount)
+                read.headers.append(
+                    (batch.baseOffset, batch.header.maxTimestamp, batch.sizeInBytes))
                 read.hasGaps = read.hasGaps || isCompacted
                 if batch.producerID < BackupState.selfAssignedProducerIDs {
                     read.maxProducerID = max(read.maxProducerID, batch.producerID)
+                } else {
+                    read.hasSelfAssignedProducer = true
                 }
                 if log.partition.topic == SchemaIDs.topic {
                     try SchemaIDs.raise(&read.highestSchemaIDs, to: batch)

@@ -31,12 +31,17 @@ package struct BackupState: Equatable, Sendable {
     package internal(set) var timeline = BackupTimeline()
     /// The partitions that the backup could not read when it took the restore point.
     package internal(set) var unreadPartitions: [TopicPartition: UnreadPartition] = [:]
-    /// The highest log start offset that each log's leaders have reported.
+    /// The log start offset that each log's leader has reported.
     var logStarts: [LogID: Offset] = [:]
     /// The highest schema ID of each context of the schema registry, in all records that have been copied.
     var highestSchemaIDs: [String: Int64] = [:]
     /// The sequence number up to which a backup has read the chain back from the store and found it intact, or -1.
     package internal(set) var verifiedSequence: Int64 = -1
+    var retentionSummaries: [LogID: RetentionSummary] = [:]
+    /// The size in bytes of all copied batches of each log. The size changes far more often than the log's summary.
+    var copiedBytes: [LogID: Int64] = [:]
+    /// The offset from which the chain has each log without a gap.
+    var copyStarts: [LogID: Offset] = [:]
 
     package init() {}
 
@@ -61,6 +66,9 @@ package struct BackupState: Equatable, Sendable {
         logStarts.encodeChanges(since: old.logStarts, to: &writer)
         highestSchemaIDs.encodeChanges(since: old.highestSchemaIDs, to: &writer)
         writer.encode(verifiedSequence)
+        retentionSummaries.encodeChanges(since: old.retentionSummaries, to: &writer)
+        copiedBytes.encodeChanges(since: old.copiedBytes, to: &writer)
+        copyStarts.encodeChanges(since: old.copyStarts, to: &writer)
         return writer.finish()
     }
 
@@ -90,6 +98,12 @@ package struct BackupState: Equatable, Sendable {
                 try logStarts.applyChanges(from: &reader)
                 try highestSchemaIDs.applyChanges(from: &reader)
                 verifiedSequence = try reader.number(upTo: manifest.name.sequence)
+            }
+            // Format 3 ends here.
+            if reader.remaining > 0 {
+                try retentionSummaries.applyChanges(from: &reader)
+                try copiedBytes.applyChanges(from: &reader)
+                try copyStarts.applyChanges(from: &reader)
             }
             try reader.finish()
         } catch {

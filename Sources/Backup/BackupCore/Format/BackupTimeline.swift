@@ -4,7 +4,7 @@ package import Model
 /// The events that preceded a restore point: changes of topics, outages of the backup and corrections of its clock.
 ///
 /// The timeline is part of the `BackupState`, so a reader learns about earlier losses without reading earlier points.
-/// It covers the point's chain and the preceding chain, which are the chains that retention keeps.
+/// It covers all chains that existed when the point's chain got its first point.
 package struct BackupTimeline: Equatable, Sendable {
     /// An event between two consecutive restore points.
     package struct Event: Equatable, Sendable {
@@ -17,7 +17,9 @@ package struct BackupTimeline: Equatable, Sendable {
             case recreated
             /// Partitions were truncated or returned to an earlier state.
             case rewound
-            /// Retention or DeleteRecords removed more than half of the topic's offsets at once.
+            /// DeleteRecords or a lowered retention removed records that the topic's retention would have kept.
+            case deletedEarly
+            /// Retention removed more than half of the topic's offsets at once.
             case shortened
             /// The sum of the losses that did not fit into the timeline.
             case unlistedLosses
@@ -38,8 +40,8 @@ package struct BackupTimeline: Equatable, Sendable {
         /// The affected topic, or an empty name if the event does not belong to one topic.
         package internal(set) var topic: Identifier = ""
         var topicID = TopicID.zero
-        /// The number of offsets that the affected partitions had before the event. If the topic was shortened, the
-        /// value is the number of removed offsets.
+        /// The number of offsets that the affected partitions had before the event. If only the log start offsets
+        /// have advanced, the value is the number of removed offsets.
         package internal(set) var offsetCount: Int64 = 0
         /// The sum of the end offsets that the affected partitions had before the event.
         var endOffsetSum: Int64 = 0

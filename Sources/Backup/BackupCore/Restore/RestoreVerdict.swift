@@ -5,8 +5,8 @@ internal import TextFormats
 /// The result that a restore of one point will have: the topics that it restores, and the records that it does not
 /// restore although an earlier point had them. `restore`, `backup list` and `backup verify` all print this verdict.
 ///
-/// Records that retention, DeleteRecords or compaction removed from a log are not a loss, because the restored log
-/// equals the log of the source cluster. Records are a loss if their topic or the end of their log has disappeared.
+/// Records are a loss if their topic or the end of their log has disappeared, or if they were deleted before the
+/// topic's retention had expired. Records that regular retention or compaction has removed are not a loss.
 package struct RestoreVerdict: Sendable {
     /// A topic that the restore creates.
     package struct Topic: Equatable, Sendable {
@@ -20,10 +20,12 @@ package struct RestoreVerdict: Sendable {
     package let topics: [Topic]
     /// The events that have removed records, oldest first. A restore needs the operator's consent to each loss.
     package let losses: [BackupTimeline.Event]
-    /// The events in which retention or DeleteRecords has removed most of a topic. These events do not stop a restore.
+    /// The events in which regular retention has removed most of a topic. These events do not stop a restore.
     package let shortenings: [BackupTimeline.Event]
     /// The partitions that the backup could not read for this point, in ascending order.
     package let unreadPartitions: [(partition: TopicPartition, unread: UnreadPartition)]
+    /// The topics whose retention has passed since the point, so that a restored cluster deletes all their records.
+    package let expiredTopics: [Identifier]
     /// The offsets that damaged objects have lost, as far as the caller has read the objects.
     package var lostRanges: [LostRange] = []
     private let selection: Set<Identifier>?
@@ -35,11 +37,16 @@ package struct RestoreVerdict: Sendable {
     package var topicsWithLosses: [Identifier] {
         let unread = unreadPartitions.filter { !$0.unread.wasEmpty }.map(\.partition.topic)
         let selected = unread.filter { selection?.contains($0) ?? true }
-        return Set(losses.map(\.topic) + selected + lostRanges.map(\.partition.topic)).sorted()
+        let damaged = lostRanges.map(\.partition.topic)
+        return Set([losses.map(\.topic), selected, damaged, expiredTopics].joined()).sorted()
     }
 
-    /// - Parameter selection: The topics to restore, or nil for all topics.
-    package init(_ point: RestorePoint, topics selection: Set<Identifier>? = nil) {
+    /// - Parameters:
+    ///   - selection: The topics to restore, or nil for all topics.
+    ///   - now: The time at which the restored topics apply their retention, or nil if they get unlimited retention.
+    package init(
+        _ point: RestorePoint, topics selection: Set<Identifier>? = nil, now: Timestamp? = nil
+    ) {
         self.selection = selection
         func isSelected(_ topic: Identifier) -> Bool { selection?.contains(topic) ?? true }
         let partitions = point.state.partitionsByTopic.filter { isSelected($0.key) }
@@ -57,6 +64,13 @@ package struct RestoreVerdict: Sendable {
         shortenings = events.filter { $0.kind == .shortened && isSelected($0.topic) }
         var warnings = point.state.omissions
         let configs = point.settings.topicConfigs
+        let nonEmpty = topics.filter { $0.offsetCount > 0 }.map(\.name)
+        expiredTopics = nonEmpty.filter { name in
+            guard let now, let limits = RetentionLimits(configs: configs[name] ?? [:]) else {
+                return false
+            }
+            return limits.expiry(ofRecordAt: point.manifest.newestClockTime) < now
+        }
         let unknown = partitions.keys.sorted().filter { name in
             ConfigRecord.retentionNames.contains { configs[name]?[$0] == nil }
         }

@@ -63,11 +63,34 @@ extension BackupLocation {
         }
     }
 
+    /// Lists the chains in ascending order. Fails if two chains belong to different clusters, because the backup cannot
+    /// know which chain the operator means.
+    package func listChainsOfOneCluster(then: @escaping Completion<[ChainListing]>) {
+        listChains { result in
+            guard case .success(let chains) = result, chains.count > 1 else { return then(result) }
+            func compare(_ remaining: ArraySlice<ChainListing>, with earlier: ObjectManifest?) {
+                guard let chain = remaining.first else { return then(result) }
+                newestIntactManifest(of: chain) { head, damage in
+                    if let damage, !damage.isUnreadableObject { return then(.failure(damage)) }
+                    guard let earlier, let head, head.clusterID != earlier.clusterID else {
+                        return compare(remaining.dropFirst(), with: head ?? earlier)
+                    }
+                    let error = BackupError(
+                        "\(url) has the backups of two clusters: \(earlier.name) belongs to cluster "
+                            + "\(earlier.clusterID), and \(head.name) belongs to cluster \(head.clusterID). "
+                            + "Move the chains of the other cluster to another location.")
+                    then(.failure(error))
+                }
+            }
+            compare(chains[...], with: nil)
+        }
+    }
+
     /// Finds the newest restore point that is not after `time`, or the newest restore point in the backup if `time` is
     /// nil. A time after the newest point or during an outage is rejected, because the backup may lack records that
     /// were written before that time.
     package func findPoint(at time: Timestamp?, then: @escaping Completion<LocatedPoint>) {
-        listChains { result in
+        listChainsOfOneCluster { result in
             guard case .success(let chains) = result else { return then(result.noValue()) }
             findPoint(at: time, in: chains[...], laterPoint: nil) { result in
                 then(

@@ -44,9 +44,10 @@ package final class BackupService {
     /// stored its restore point.
     package func run(then: @escaping BackupLocation.Completion<Void>) {
         onEnd = then
-        location.listChains { [self] result in
+        location.listChainsOfOneCluster { [self] result in
             guard case .success(let chains) = result else { return end(result.noValue()) }
             newestChain = chains.last?.number ?? 0
+            context.chains = Set(chains.map(\.number))
             chains.isEmpty ? startFirstChain() : resume(chains[...], Resumption())
         }
     }
@@ -155,6 +156,7 @@ package final class BackupService {
     private func startChain(after chain: Int64, clusterID: String) {
         guard chain == newestChain else { return }
         newestChain += 1
+        context.chains.insert(newestChain)
         context.onEvent(.chainStarted(newestChain))
         let id = UUID.random { context.entropy.next() }
         start(BackupSession(chain: newestChain, chainID: id, clusterID: clusterID))
@@ -250,7 +252,7 @@ package final class BackupService {
         before point: ObjectName, then: @escaping BackupLocation.Completion<[ChainListing]>
     ) {
         let needed = context.newestPoint?.chainsOfUnreadPartitions ?? []
-        location.listChains { [self] result in
+        location.listChainsOfOneCluster { [self] result in
             guard let chains = result.value else { return then(result) }
             let older = chains.filter { $0.number < point.chain && !needed.contains($0.number) }
             guard !older.isEmpty else { return then(.success([])) }
@@ -274,6 +276,7 @@ package final class BackupService {
                     "Chain \(chain.number) has expired, but cannot be deleted. That is expected while the "
                         + "bucket locks its objects. \($0)")
             }
+            if failure == nil { context.chains.remove(chain.number) }
             context.onEvent(failure.map { .retrying($0) } ?? .chainDeleted(chain.number))
             delete(chains.dropFirst(), then: then)
         }

@@ -16,6 +16,8 @@ extension ChainWriter {
         var progressTime: Instant
         /// The newest stored point. A new chain continues the timeline of this point.
         var newestPoint: WrittenPoint?
+        /// The numbers of the chains that the location has.
+        var chains: Set<Int64> = []
         /// Messages for the user about guarantees that the store lacks, or nil until the store has been checked.
         private(set) var storeWarnings: [String]?
         private var reportedOmissions: [String] = []

@@ -118,6 +118,13 @@ final class ChainWriter {
         }
     }
 
+    /// Lets a chain without a point continue the timeline of the previous chain.
+    private func inheritTimeline() {
+        guard !hasPoint else { return }
+        session.previousPoint = context.newestPoint
+        session.oldestChain = context.chains.min() ?? .max
+    }
+
     private func otherCluster(_ id: String) -> BackupError {
         BackupError(
             "\(context.location.url) holds the backup of cluster \(session.head.clusterID), but the "
@@ -283,7 +290,7 @@ final class ChainWriter {
     private func beginAttempt() {
         let begin = { [self] (offsets: [GroupPartition: GroupOffset]) in
             fetchedOffsets = offsets
-            if !hasPoint { session.previousPoint = context.newestPoint }
+            inheritTimeline()
             session.beginAttempt()
             sweep(number: 1)
         }
@@ -344,7 +351,7 @@ final class ChainWriter {
                 + "the partition leaders of this point. Check that the backup can reach that broker."
         }
         whenUploadEnds { [self] in
-            if !hasPoint { session.previousPoint = context.newestPoint }
+            inheritTimeline()
             session.commit(
                 candidate, fetchedOffsets: fetchedOffsets, time: time,
                 interval: context.configuration.interval,

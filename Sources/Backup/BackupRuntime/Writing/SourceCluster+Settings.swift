@@ -155,6 +155,11 @@ extension SourceCluster {
             return reading.settings.omissions.append(
                 "The configs of \(owner) are not in the backup: \(code).")
         }
+        if isTopic {
+            var values: [String: String] = [:]
+            for config in found.configs { values[config.name] = config.value }
+            reading.settings.retention[found.resourceName] = RetentionLimits(configs: values)
+        }
         for config in found.configs {
             guard let value = config.value else { continue }
             if isTopic, config.name == "delete.retention.ms", let length = Int64(value) {

@@ -1,0 +1,166 @@
+internal import Bytes
+internal import Model
+
+/// The `retention.ms` and `retention.bytes` that apply to a topic. The value -1 means that there is no limit.
+package struct RetentionLimits: Equatable, Sendable {
+    private(set) var ageMs: Int64
+    private(set) var bytes: Int64
+
+    /// Returns nil unless the topic's configs include the cleanup policy and both limits.
+    package init?(configs: [String: String]) {
+        guard let policies = configs["cleanup.policy"]?.split(whereSeparator: ", ".contains),
+            let ageMs = configs["retention.ms"].flatMap({ Int64($0) }),
+            let bytes = configs["retention.bytes"].flatMap({ Int64($0) })
+        else { return nil }
+        func limit(_ value: Int64) -> Int64 {
+            policies.contains("delete") && (0..<BackupTimeline.never.rawValue).contains(value)
+                ? value : -1
+        }
+        (self.ageMs, self.bytes) = (limit(ageMs), limit(bytes))
+    }
+
+    /// Raises each limit to the limit of `other` if that limit keeps more records.
+    mutating func raise(to other: RetentionLimits) {
+        ageMs = min(ageMs, other.ageMs) < 0 ? -1 : max(ageMs, other.ageMs)
+        bytes = min(bytes, other.bytes) < 0 ? -1 : max(bytes, other.bytes)
+    }
+
+    /// Returns the time at which `retention.ms` deletes a record that has the timestamp `time`.
+    func expiry(ofRecordAt time: Timestamp) -> Timestamp {
+        let never = BackupTimeline.never
+        return ageMs < 0 ? never : min(never, Timestamp(time.rawValue + ageMs))
+    }
+}
+
+/// A sample of one log's batches, and the longest retention that the log has had in this chain. The backup uses the
+/// summary to distinguish regular retention from DeleteRecords and from a lowered retention (decision 0430).
+struct RetentionSummary: Equatable, Sendable {
+    struct Sample: Equatable, Sendable {
+        let baseOffset: Offset
+        let maxTimestamp: Timestamp
+        /// The size in bytes of all batches that were copied before this batch.
+        let position: Int64
+    }
+
+    /// The samples are about this fraction of the log's offsets apart. A summary thus has fewer than 20 samples.
+    private static let spacingDivisor: Int64 = 8
+
+    /// The samples in ascending order. Only the first sample can be below the log start offset.
+    private(set) var samples: [Sample] = []
+    /// The longest retention so far, or nil if the backup cannot read the topic's configs.
+    private(set) var limits: RetentionLimits?
+    /// True if `martlet restore --topic` has written batches of this log.
+    var isRestored = false
+
+    /// Receives the next copied batch, and keeps the batch if it is far enough from the previous sample.
+    mutating func add(_ batch: Sample, logStart: Offset) {
+        let spacing = (batch.baseOffset - logStart) / Self.spacingDivisor
+        if let last = samples.last, batch.baseOffset - last.baseOffset <= spacing { return }
+        samples.append(batch)
+        var index = 1
+        while index + 1 < samples.count {
+            if samples[index + 1].baseOffset - samples[index - 1].baseOffset <= spacing {
+                samples.remove(at: index)
+            } else {
+                index += 1
+            }
+        }
+    }
+
+    /// Receives the current log start offset and the topic's current retention.
+    mutating func update(logStart: Offset, limits current: RetentionLimits?) {
+        samples.removeFirst(samples.lastIndex { $0.baseOffset <= logStart } ?? 0)
+        guard var raised = current else { return }
+        if let limits { raised.raise(to: limits) }
+        limits = raised
+    }
+
+    /// Returns the time until which retention would have kept the records below `logStart`, or nil if retention may
+    /// have deleted all these records by `now`.
+    ///
+    /// The comparisons are tolerant, because the clock of the broker can differ from the clock of the backup, and
+    /// because `retention.bytes` also counts the records that are not committed yet.
+    ///
+    /// - Parameter remainingBytes: An upper bound of the size of the log from `logStart` on.
+    func expiry(ofRecordsBelow logStart: Offset, remainingBytes: Int64, now: Timestamp)
+        -> Timestamp?
+    {
+        guard let limits, limits.bytes < 0 || remainingBytes < limits.bytes / 2,
+            let newest = samples.filter({ $0.baseOffset < logStart }).map(\.maxTimestamp).max()
+        else { return nil }
+        let tolerance = max(limits.ageMs, 0) / 10
+        guard limits.expiry(ofRecordAt: newest).rawValue > now.rawValue + tolerance else {
+            return nil
+        }
+        // The deleted records after the last sample can be as new as `now`.
+        return limits.expiry(ofRecordAt: max(newest, now))
+    }
+}
+
+extension RetentionSummary: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        samples = try reader.decode()
+        limits = try reader.bool() ? RetentionLimits(from: &reader) : nil
+        isRestored = try reader.bool()
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.encode(samples)
+        writer.bool(limits != nil)
+        if let limits { writer.encode(limits) }
+        writer.bool(isRestored)
+    }
+}
+
+extension RetentionSummary.Sample: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        self.init(
+            baseOffset: try reader.decode(), maxTimestamp: try reader.decode(),
+            position: try reader.decode())
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.encode(baseOffset)
+        writer.encode(maxTimestamp)
+        writer.encode(position)
+    }
+}
+
+extension RetentionLimits: BackupCodable {
+    init(from reader: inout ByteReader) throws(DecodeError) {
+        ageMs = try reader.number(upTo: BackupTimeline.never.rawValue)
+        bytes = try reader.decode()
+    }
+
+    func encode(to writer: inout ByteWriter) {
+        writer.encode(ageMs)
+        writer.encode(bytes)
+    }
+}
+
+extension BackupState {
+    /// Adds copied batches to the summary of their log. A producer can choose any timestamp, so this method limits the
+    /// timestamps to the values that the format can store.
+    mutating func addToSummary(
+        of log: LogID, _ batches: [(baseOffset: Offset, maxTimestamp: Timestamp, size: Int)],
+        logStart: Offset
+    ) {
+        var (summary, position) = (
+            retentionSummaries[log] ?? RetentionSummary(), copiedBytes[log] ?? 0
+        )
+        for batch in batches {
+            let sample = RetentionSummary.Sample(
+                baseOffset: max(batch.baseOffset, .zero),
+                maxTimestamp: min(max(batch.maxTimestamp, .none), BackupTimeline.never),
+                position: position)
+            summary.add(sample, logStart: logStart)
+            position = max(position, 0).addingWithinFormatLimit(Int64(batch.size))
+        }
+        (retentionSummaries[log], copiedBytes[log]) = (summary, position)
+    }
+
+    /// Returns an upper bound of the size of a log from its log start offset on.
+    func remainingBytes(of log: LogID) -> Int64 {
+        (copiedBytes[log] ?? 0) - max(retentionSummaries[log]?.samples.first?.position ?? 0, 0)
+    }
+}
