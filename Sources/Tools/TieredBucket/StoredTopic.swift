@@ -22,6 +22,30 @@ package struct StoredTopic {
     package var damage: [String] = []
     /// The keys of the objects that belong to a segment without a manifest. An interrupted upload leaves such objects.
     var unfinishedKeys: [String] = []
+    /// The segments to which `unfinishedKeys` belong.
+    var unfinished: [RemoteSegmentName] = []
+    /// One sentence for each segment that has a deletion mark and a manifest, but cannot be read.
+    package var damageOfDeletedSegments: [String] = []
+
+    /// True if the segments without a manifest have records that no intact segment has, and cannot be the interrupted
+    /// upload at the end of a partition. Such segments remain if the bucket was copied incompletely.
+    package var lacksManifests: Bool {
+        let intact = Dictionary(grouping: segments, by: \.partition)
+        return Dictionary(grouping: unfinished, by: \.partition).contains { partition, names in
+            let covered = (intact[partition] ?? []).map(\.metadata.offsets)
+            let end = covered.map(\.upperBound).max() ?? .zero
+            let starts = Set(names.map(\.startOffset)).filter { start in
+                !covered.contains { $0.contains(start) }
+            }
+            return starts.count > 1 || starts.contains { $0 < end }
+        }
+    }
+
+    /// The number of partitions up to the highest partition that has any object.
+    package var partitionCount: Int32 {
+        let highest = (segments.map(\.partition) + unfinished.map(\.partition)).max() ?? 0
+        return Int32(clamping: Int(highest) + 1)
+    }
 
     /// The name and the ID of the topic, for messages.
     package var label: String { "\(name) (\(id))" }
@@ -106,10 +130,13 @@ extension Bucket {
                     topic.segments.append(.init(listed: segment, metadata: metadata))
                 case .failure(let error)? where !error.isDamage:
                     throw .failed("The bucket cannot be read: \(error.description)")
-                // The objects of a deleted segment are removed one at a time.
-                case _ where segment.isDeleted: break
+                case .failure(let error)? where segment.isDeleted:
+                    topic.damageOfDeletedSegments.append(error.description)
+                // The objects of a deleted segment are removed one at a time, starting with the manifest.
+                case nil where segment.isDeleted: break
                 case .failure(let error)?: topic.damage.append(error.description)
                 case nil:
+                    topic.unfinished.append(name)
                     topic.unfinishedKeys += RemoteObjectKind.allCases
                         .filter { segment.sizes[$0] != nil }.map { manager.keys.key($0, of: name) }
                 }

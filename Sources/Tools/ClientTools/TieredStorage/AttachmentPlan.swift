@@ -20,11 +20,14 @@ struct AttachmentPlan {
                 report.append("\(topic.label): skipped, because the cluster already has this topic")
                 continue
             }
-            let attachment = TopicAttachment(
+            var attachment = TopicAttachment(
                 name: topic.name, id: topic.id,
                 partitions: topic.partitions { !$0.listed.isDeleted })
+            attachment.partitionCountMin = topic.partitionCount
             report += attachment.summary + attachment.gaps
-            if !acceptsLoss, !topic.damage.isEmpty || !attachment.gaps.isEmpty {
+            if !acceptsLoss,
+                !topic.damage.isEmpty || !attachment.gaps.isEmpty || topic.lacksManifests
+            {
                 obstacles.append(
                     "\(topic.label) has damaged or missing segments. Restore their objects, select other topics "
                         + "with --topic, or pass --accept-loss.")

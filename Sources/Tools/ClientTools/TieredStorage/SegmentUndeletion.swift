@@ -2,6 +2,8 @@ internal import Bytes
 internal import Model
 internal import Platform
 internal import Ports
+internal import ProducerState
+internal import RemoteLogMetadata
 internal import RemoteStorage
 internal import Synchronization
 internal import TieredBucket
@@ -41,8 +43,55 @@ struct SegmentUndeletion {
         }
     }
 
+    /// The number of segments that are examined for one offset. The uploads of different leaders can overlap.
+    private static let overlappingSegmentsMax = 8
+
     let bucket: Bucket
     let entropy: any RandomSource
+
+    /// Returns the later segments that have the markers of the transactions which are open at the end of the deleted
+    /// segment `last`. The result is nil if the bucket lacks a marker.
+    ///
+    /// - Parameter listed: The segments of the same partition that are not deleted, in ascending order.
+    func segmentsWithMarkers(after last: StoredTopic.Segment, among listed: [ListedSegment])
+        async throws(ToolFailure) -> [StoredTopic.Segment]?
+    {
+        var (added, current): ([StoredTopic.Segment], StoredTopic.Segment) = ([], last)
+        while let open = try await firstUnstableOffset(atEndOf: current),
+            open <= last.metadata.endOffset
+        {
+            let end = current.metadata.offsets.upperBound
+            let candidates = Array(
+                listed.filter { $0.name.startOffset <= end }.suffix(Self.overlappingSegmentsMax))
+            let following = try await bucket.readTopics(of: candidates).flatMap(\.segments)
+                .filter { $0.metadata.offsets.contains(end) }
+            guard let next = StoredTopic.newest(among: following) else { return nil }
+            added.append(next)
+            current = next
+        }
+        return added
+    }
+
+    private func firstUnstableOffset(atEndOf segment: StoredTopic.Segment) async throws(ToolFailure)
+        -> Offset?
+    {
+        do {
+            let manifest = try await bucket.perform {
+                $0.readManifest(of: RemoteSegment(name: segment.listed.name), completion: $1)
+            }
+            let snapshot = try await bucket.perform {
+                $0.readIndex(.producerSnapshot, of: manifest, completion: $1)
+            }
+            return try ProducerStateTable(
+                snapshot: snapshot, at: segment.metadata.offsets.upperBound, expiration: .hours(1),
+                now: Timestamp(0)
+            ).firstUnstableOffset
+        } catch {
+            throw .failed(
+                "Nothing was changed, because the transactions of a segment cannot be read: \(error)"
+            )
+        }
+    }
 
     /// Copies the objects of a segment. The manifest is copied last, as in an upload.
     func copy(_ segment: ListedSegment, toTopic topic: Identifier, id: TopicID)

@@ -27,9 +27,9 @@ package enum TieredStorageCommand: Tool {
             to: "attach"),
         Flag(
             "accept-loss",
-            "With attach: also attach the topics that have damaged or missing segments."
+            "With attach or undelete: continue although segments are damaged or missing."
         )
-        .restricted(to: "attach"),
+        .restricted(to: "attach", "undelete"),
         Flag("as", .value("topic"), "With undelete: the name of the new topic.").restricted(
             to: "undelete"),
         Flag("partitions", .value("count"), "The minimum number of partitions of a new topic."),
@@ -104,7 +104,9 @@ package enum TieredStorageCommand: Tool {
             let known = Set(found.flatMap { [$0.text, $1.description] })
             let selected = arguments.values("topic") + arguments.values("topic-id")
             guard let missing = selected.first(where: { !known.contains($0) }) else { return }
-            throw .failed("Nothing was changed, because \(place) has no topic \(missing).")
+            throw .failed(
+                "Nothing was changed, because \(place) has no topic \(missing)."
+                    + SpellingSuggestion.line(for: missing, among: found.map(\.0.text)))
         }
 
         private func listBucket() async throws(ToolFailure) -> BucketInventory {
@@ -227,8 +229,13 @@ package enum TieredStorageCommand: Tool {
 
         func undelete() async throws(ToolFailure) {
             let name = Identifier(try arguments.required("as"))
-            let stored = try await readSelectedTopics(of: listBucket().segments.filter(\.isDeleted))
-                .filter { !$0.segments.isEmpty }
+            let listed = try await listBucket().segments
+            let found = try await readSelectedTopics(of: listed.filter(\.isDeleted))
+            print(
+                found.flatMap { topic in
+                    topic.damageOfDeletedSegments.map { "\(topic.label): \($0)" }
+                })
+            let stored = found.filter { !$0.segments.isEmpty }
             guard let topic = stored.first, stored.count == 1 else {
                 throw .failed(
                     stored.isEmpty
@@ -236,22 +243,36 @@ package enum TieredStorageCommand: Tool {
                         : "Select one of these topics with --topic-id: \(stored.map(\.label).joined(separator: ", "))."
                 )
             }
-            // An abandoned upload has a deletion mark too, but is usually not adjacent to the deleted records.
-            let partitions = topic.partitions { _ in true }.map { number, segments in
-                let runs = StoredTopic.runs(of: segments)
-                let longest = runs.max { $0.segments.count < $1.segments.count }
-                print(
-                    runs.filter { $0.offsets != longest?.offsets }.map {
-                        "\(topic.name)-\(number): The offsets \($0.offsets.lowerBound.rawValue) to "
-                            + "\($0.offsets.upperBound.rawValue - 1) are omitted, because they are not adjacent to the "
-                            + "other deleted records."
-                    })
-                return (number: number, segments: longest?.segments ?? [])
-            }
             let entropy = try host.runtime().entropy
+            let undeletion = SegmentUndeletion(bucket: bucket, entropy: entropy)
+            var partitions = topic.partitions { _ in true }
+            var unfinished: [String] = []
+            for (index, (number, segments)) in partitions.enumerated() {
+                guard let last = StoredTopic.newest(among: segments) else { continue }
+                let others = listed.filter {
+                    !$0.isDeleted && $0.name.topicID == topic.id.uuid && $0.name.partition == number
+                }
+                if let added = try await undeletion.segmentsWithMarkers(after: last, among: others)
+                {
+                    partitions[index].segments += added
+                } else {
+                    unfinished.append(
+                        "\(topic.name)-\(number): The bucket lacks the end of a transaction, so the new topic aborts "
+                            + "that transaction. Wait for the upload of its end if the topic still exists."
+                    )
+                }
+            }
             let id = TopicID(UUID.random { entropy.next() })
             let attachment = TopicAttachment(name: name, id: id, partitions: partitions)
-            print(attachment.summary)
+            print(attachment.summary + attachment.gaps + unfinished)
+            let isComplete =
+                topic.damageOfDeletedSegments.isEmpty && attachment.gaps.isEmpty
+                && unfinished.isEmpty
+            guard isComplete || arguments.has("accept-loss") else {
+                throw .failed(
+                    "Nothing was changed, because the new topic would lack records. To copy the other records, pass "
+                        + "--accept-loss.")
+            }
             try await ownership.require()
             try await requireSuccess(
                 await admin.createTopics(
@@ -259,8 +280,7 @@ package enum TieredStorageCommand: Tool {
                     validateOnly: true))
             guard !isDryRun else { return }
             for segment in partitions.flatMap(\.segments) {
-                try await SegmentUndeletion(bucket: bucket, entropy: entropy).copy(
-                    segment.listed, toTopic: name, id: id)
+                try await undeletion.copy(segment.listed, toTopic: name, id: id)
             }
             try await create([attachment])
             print([

@@ -29,6 +29,8 @@ struct TopicAttachment {
     private(set) var partitions: [(number: Int32, offsets: Range<Offset>)] = []
     /// One sentence for each range of offsets that lies between two segments.
     private(set) var gaps: [String] = []
+    /// The number of partitions that the bucket shows, including the partitions without an intact segment.
+    var partitionCountMin: Int32 = 1
     private let lastEpoch: LeaderEpoch
 
     /// - Parameter partitions: The segments of each partition, in ascending order of start offset.
@@ -64,7 +66,9 @@ struct TopicAttachment {
     func create(partitionCount: Int32, replicationFactor: Int16, using admin: Admin)
         async throws(ToolFailure)
     {
-        let count = max(Int32(clamping: Int(partitions.last?.number ?? 0) + 1), partitionCount)
+        let count = max(
+            Int32(clamping: Int(partitions.last?.number ?? 0) + 1), partitionCount,
+            partitionCountMin)
         var request = NewTopic.request(creating: [
             NewTopic(
                 name: name, partitionCount: count, replicationFactor: replicationFactor,
