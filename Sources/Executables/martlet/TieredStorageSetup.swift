@@ -4,6 +4,7 @@ internal import Configuration
 internal import Model
 internal import ObjectAccess
 internal import ObjectStore
+internal import Platform
 internal import Ports
 internal import RemoteLogClient
 internal import RemoteStorage
@@ -18,6 +19,7 @@ struct TieredStorageSetup {
     private let metadata: MetadataTopicSettings
     private let limits: ObjectStoreLimits
     private let warnings: [String]
+    private let metadataDirectory: String
 
     /// Returns nil unless the node is a broker with tiered storage. Throws if a setting is invalid.
     init?(_ configuration: NodeConfiguration) throws {
@@ -49,6 +51,7 @@ struct TieredStorageSetup {
         var warnings = storage.warnings
         try Self.configure(&client, with: metadata.clientProperties) { warnings.append($0) }
         self.warnings = warnings
+        metadataDirectory = configuration.metadataDirectory
     }
 
     /// Applies the `rlmm.config.` properties of the metadata client. They replace the broker's own credentials only if
@@ -69,6 +72,17 @@ struct TieredStorageSetup {
             warn: warn)
     }
 
+    /// Returns the identity of the broker's directory. If the identity is unknown, the result matches no earlier start.
+    private func location(in world: NodeEnvironment, log: Log) -> String {
+        do {
+            return try LinuxFileSystem().identity(ofDirectory: metadataDirectory)
+        } catch {
+            let warning = "The broker cannot tell its directory from a copy: \(error)."
+            log.warn("configuration", ["warning": warning])
+            return UUID.random { world.entropy.next() }.description
+        }
+    }
+
     /// Creates the object store and the client's thread. Neither contacts a server until a topic is tiered.
     func makeBackend(in world: NodeEnvironment, identityProvider: any IdentityProvider, log: Log)
         throws
@@ -85,7 +99,8 @@ struct TieredStorageSetup {
             name: "remote-metadata", identityProvider: identityProvider)
         let isS3 = if case .s3 = storage.location { true } else { false }
         return TieredStorageBackend(
-            storage: manager, prefersLargeReads: isS3, resizeThreadPools: store.resizeThreadPools
+            storage: manager, brokerLocation: location(in: world, log: log),
+            prefersLargeReads: isS3, resizeThreadPools: store.resizeThreadPools
         ) { [metadata] node in
             MetadataTopicClient(node: node, settings: metadata, runtime: runtime) {
                 // The warnings for these properties were logged at startup.

@@ -31,6 +31,15 @@ public final class LinuxFileSystem: FileSystem {
         return unsafe stat(path, &fileStatus) == 0
     }
 
+    /// Returns a text that identifies a directory until the machine is rebooted, and that differs for every copy of
+    /// the directory. The text consists of the kernel's boot ID, the device number and the inode number.
+    public func identity(ofDirectory path: String) throws(FileError) -> String {
+        var fileStatus = stat()
+        guard unsafe stat(path, &fileStatus) == 0 else { throw lastError("stat", path) }
+        let bootID = try text(of: "/proc/sys/kernel/random/boot_id").filter { !$0.isWhitespace }
+        return "\(bootID)/\(fileStatus.st_dev)/\(fileStatus.st_ino)"
+    }
+
     public func createDirectory(_ path: String, withParents: Bool) throws(FileError) {
         if unsafe mkdir(path, Self.directoryMode) == 0 { return }
         let error = lastError("mkdir", path)

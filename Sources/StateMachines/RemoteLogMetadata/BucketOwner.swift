@@ -14,12 +14,16 @@ public struct BucketOwner: Hashable, Sendable {
         case outdatedMetadata
     }
 
-    /// The first renewal after the start of a broker. That broker may belong to a copy of the cluster, because a copy
-    /// with the same addresses looks like the original cluster after a restart (decision 0411).
-    private struct StartRenewal: Hashable, Sendable {
-        /// The token before the renewal, or an empty string if the owner had no token yet.
-        let replacedToken: String
-        let token: String
+    /// The properties of a broker process that a copy of the broker's disks does not carry (decision 0411).
+    public struct BrokerIdentity: Hashable, Sendable {
+        /// The incarnation ID with which the process has registered.
+        public let incarnation: String
+        /// A text without white space that identifies the broker's directory until the machine is rebooted.
+        public let location: String
+
+        public init(incarnation: String, location: String) {
+            (self.incarnation, self.location) = (incarnation, location)
+        }
     }
 
     /// The cluster-wide config that lists the tokens which the cluster has issued, with the newest token last.
@@ -27,11 +31,10 @@ public struct BucketOwner: Hashable, Sendable {
     /// The broker setting that forbids all changes of the bucket.
     public static let readOnlyConfigName = "remote.log.storage.read.only"
     /// The maximum size of the owner object in bytes.
-    public static let sizeMax = 128 << 10
+    public static let sizeMax = 256 << 10
     private static let renewalInterval = Duration.minutes(5)
     /// The minimum number of tokens that the config keeps, so that a late write of the object fences no broker.
     private static let tokensMin = 16
-    private static let startRenewalsMax = 64
 
     public let clusterID: String
     /// The token, or nil before the first renewal.
@@ -42,11 +45,10 @@ public struct BucketOwner: Hashable, Sendable {
     public var metadataOffset = Offset.none
     /// The time at which the token was issued.
     public var renewalTime = Timestamp(0)
-    /// True if another cluster may be the original, and the owner may be a copy of that cluster. The owner then deletes
-    /// no segments until an operator has chosen the owner.
-    public var isDisputed = false
-    /// The latest renewals after the start of a broker, oldest first.
-    private var startRenewals: [StartRenewal] = []
+    /// The incarnation IDs of the registered brokers, as a confirmed broker has last seen them.
+    private var incarnations: [String] = []
+    /// The location at which each broker was last confirmed.
+    private var locations: [BrokerID: String] = [:]
 
     public init(clusterID: String) { self.clusterID = clusterID }
 
@@ -62,13 +64,10 @@ public struct BucketOwner: Hashable, Sendable {
             case "address": addresses.append(value)
             case "offset": metadataOffset = Offset(Int64(value) ?? -1)
             case "time": renewalTime = Timestamp(Int64(value) ?? 0)
-            case "disputed": isDisputed = true
-            case "start":
-                let replaced = String(value.prefix { $0 != ":" })
-                startRenewals.append(
-                    StartRenewal(
-                        replacedToken: replaced, token: String(value.dropFirst(replaced.count + 1)))
-                )
+            case "incarnation": incarnations.append(value)
+            case "location":
+                let broker = value.prefix { $0 != ":" }
+                locations[BrokerID(Int32(broker) ?? -1)] = String(value.dropFirst(broker.count + 1))
             default: continue
             }
         }
@@ -78,8 +77,8 @@ public struct BucketOwner: Hashable, Sendable {
         var lines = [clusterID] + addresses.map { "address=\($0)" }
         if let token { lines.append("token=\(token)") }
         lines += ["offset=\(metadataOffset.rawValue)", "time=\(renewalTime.rawValue)"]
-        lines += startRenewals.map { "start=\($0.replacedToken):\($0.token)" }
-        if isDisputed { lines.append("disputed=true") }
+        lines += incarnations.map { "incarnation=\($0)" }
+        lines += locations.sorted { $0.key < $1.key }.map { "location=\($0.rawValue):\($1)" }
         return lines.joined(separator: "\n") + "\n"
     }
 
@@ -105,36 +104,23 @@ public struct BucketOwner: Hashable, Sendable {
             || age <= .zero - Self.renewalInterval
     }
 
-    /// Returns true if the token was issued after a broker had started at the metadata offset `startOffset`.
-    public func isRenewed(since startOffset: Offset) -> Bool {
-        token != nil && metadataOffset >= startOffset
+    /// Returns true if a broker that belongs to the owner cannot be part of a copy of the cluster. That is the case if
+    /// the broker runs at the location of a confirmed broker, or if a confirmed broker has seen its registration. After
+    /// a take-over, the object has no locations, and every broker that has the new token is confirmed.
+    public func confirms(_ broker: BrokerIdentity) -> Bool {
+        locations.isEmpty || locations.values.contains(broker.location)
+            || incarnations.contains(broker.incarnation)
     }
 
-    /// Replaces the token.
+    /// Records the location of a confirmed broker, and confirms the other brokers of its cluster.
     ///
-    /// - Parameters:
-    ///   - offset: The offset of the cluster metadata when the new token was issued.
-    ///   - startOffset: The metadata offset at which the renewing broker has started.
-    public mutating func renew(
-        token new: String, issuedAt offset: Offset, startOffset: Offset, now: Timestamp
+    /// - Parameter registered: The incarnation ID of each registered broker.
+    public mutating func confirm(
+        _ registered: [BrokerID: String], by broker: BrokerID, at location: String
     ) {
-        if !isRenewed(since: startOffset) {
-            let renewal = StartRenewal(replacedToken: token ?? "", token: new)
-            startRenewals = Array((startRenewals + [renewal]).suffix(Self.startRenewalsMax))
-        }
-        (token, metadataOffset, renewalTime) = (new, offset, now)
-    }
-
-    /// Returns true if the owner may be a copy of the fenced cluster that has these tokens. That is the case if the
-    /// owner has started with a token of the fenced cluster, and the two clusters have had different tokens since then.
-    public func mayBeCopy(ofClusterWith tokens: [String]) -> Bool {
-        startRenewals.contains { renewal in
-            // A list with fewer than `tokensMin` tokens still has the first token that its cluster has issued.
-            let sharesStart =
-                renewal.replacedToken.isEmpty
-                ? tokens.count < Self.tokensMin : tokens.contains(renewal.replacedToken)
-            return sharesStart && !tokens.contains(renewal.token)
-        }
+        incarnations = registered.values.sorted()
+        locations = locations.filter { registered[$0.key] != nil }
+        locations[broker] = location
     }
 
     /// Returns the oldest of `tokens` if the list has grown too long. The result never contains the owner's token.

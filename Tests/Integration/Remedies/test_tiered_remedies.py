@@ -164,6 +164,36 @@ class OneBroker(TieredCase):
 class TwoBrokers(TieredCase):
     brokers = 2
 
+    def move_to_another_disk(self, *numbers):
+        """Restarts the nodes on copies of their directories. To a node, a reboot has the same effect."""
+        for number in numbers:
+            self.nodes[number].kill()
+            data = self.nodes[number].properties["log.dirs"]
+            former = shutil.move(data, tempfile.mkdtemp(dir=self.cluster.directory))
+            shutil.copytree(former, data)
+        for number in numbers:
+            self.nodes[number].start()
+        for number in numbers:
+            self.nodes[number].wait_ready(TIMEOUT)
+
+    @ends("remote-delete")
+    def test_deletions_need_a_confirmation_only_if_all_brokers_have_moved_at_once(self):
+        def wait_for_segments(count):
+            poll(lambda: len(objects_in(self.bucket, "moved", "log")) == count, f"{count} remote segments")
+
+        self.cluster.create_tiered_topic("moved")
+        for number in 1, 2:
+            self.move_to_another_disk(number)
+            inode = os.stat(self.nodes[number].properties["log.dirs"]).st_ino
+            owner = pathlib.Path(self.bucket, "martlet-cluster-id")
+            poll(lambda inode=inode, owner=owner: f"/{inode}\n" in owner.read_text(), "the new location")
+        self.cluster.delete_records("moved", 26)
+        wait_for_segments(2)
+        self.move_to_another_disk(1, 2)
+        self.cluster.delete_records("moved", 52)
+        self.follow("confirm that it owns the prefix", discards=True, FILE=self.nodes[1].config)
+        wait_for_segments(1)
+
     @ends("remote-follow")
     def test_correcting_the_location_of_the_store_lets_a_follower_start(self):
         self.cluster.create_tiered_topic("orders")

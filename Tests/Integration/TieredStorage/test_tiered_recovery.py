@@ -18,8 +18,10 @@ from support.storage.tiering import (
     TieredTestCase,
     aiven_settings,
     local_segments,
+    new_producer,
     objects_in,
     read_numbers,
+    send,
     value,
 )
 
@@ -80,33 +82,29 @@ class Ownership(BucketTestCase):
         self.assert_reads("orders", range(130))
         self.assertEqual(self.contents(), before)
 
-    def test_a_copy_on_the_same_addresses_that_starts_first_deletes_nothing_once_the_original_has_run(self):
-        def swap_clusters():
-            self.node.kill()
-            for old, new in (self.data, "other"), ("stopped", self.data), ("other", "stopped"):
-                os.rename(os.path.join(self.cluster.directory, old), os.path.join(self.cluster.directory, new))
-            self.start()
-
+    def test_a_copy_on_the_same_addresses_deletes_nothing_while_the_original_is_down(self):
         self.cluster.create_tiered_topic("orders")
-        token = eventually(self.token, "the first token")
+        self.cluster.create_tiered_topic("purged", 30)
+        eventually(self.token, "the first token")
         self.node.kill()
-        shutil.copytree(self.data, os.path.join(self.cluster.directory, "stopped"))
+        original = shutil.move(self.data, self.data + ".original")
+        shutil.copytree(original, self.data)
+        before = self.contents()
+        self.node.write_config(remote_log_delete_delay_ms=0, deleted_topic_retention_ms=0)
         self.start()
-        eventually(lambda: self.token() != token, "the renewal by the copy")
-        swap_clusters()
-        owner = pathlib.Path(self.bucket, "martlet-cluster-id")
-        eventually(lambda: "disputed" in owner.read_text(), "the dispute by the original")
-        swap_clusters()
-        token = self.token()
         self.cluster.alter_topic("orders", "retention.bytes=1000")
-        self.assert_doctor_reports("remote-delete", "either may be a copy of the other")
-        # Each renewal takes two runs of the periodic tasks, so the copy's probation after its start has then ended.
-        for number in range(4):
-            self.cluster.alter_topic("orders", f"retention.bytes={1001 + number}")
-            token = eventually(lambda token=token: self.token() != token and self.token(), "a renewal")
-        self.assertEqual(objects_in(self.bucket, "orders", "deleted"), [])
-        swap_clusters()
-        self.command("take-over")
+        self.cluster.tool("topics", "--delete", "--topic", "purged")
+        eventually(lambda: self.cluster.offset("orders", EARLIEST) > 0, "the retention in the copy")
+        self.assert_doctor_reports("remote-delete", "may be a copy of another cluster")
+        # The periodic tasks have run again when the segments of another topic are uploaded.
+        self.cluster.create_tiered_topic("probe", 60)
+        self.assertEqual({path: time for path, time in self.contents().items() if "/probe-" not in str(path)}, before)
+
+        self.node.kill()
+        shutil.rmtree(self.data)
+        os.rename(original, self.data)
+        self.node.write_config(remote_log_delete_delay_ms=3_600_000)
+        self.start()
         self.assert_reads("orders", range(100))
         self.cluster.delete_records("orders", 26)
         self.wait_for_marks("orders", 1)
@@ -149,6 +147,26 @@ class Deletions(BucketTestCase):
             eventually(lambda: len(objects_in(self.bucket, "orders")) == 3, "the removal of the objects")
         self.assert_reads("expired", range(52))
         self.assertIn("no deleted segment", self.command("undelete", "--topic", "orders", "--as", "late", status=1))
+
+    def test_undelete_includes_the_end_of_a_transaction_and_stops_at_a_damaged_object(self):
+        self.cluster.create_topic("orders", **TIERED_TOPIC)
+        producer = new_producer(self.cluster.client, **{"transactional.id": "ordering"})
+        producer.init_transactions(TIMEOUT)
+        producer.begin_transaction()
+        send(producer, "orders", range(60))
+        producer.commit_transaction(TIMEOUT)
+        self.cluster.fill("orders", range(61, 100))
+        self.cluster.wait_until_tiered("orders")
+        self.cluster.delete_records("orders", 52)
+        self.wait_for_marks("orders", 2)
+        self.command("undelete", "--topic", "orders", "--as", "complete")
+        self.assertEqual(list(read_numbers(self.cluster.client, "complete"))[:60], list(range(60)))
+
+        damaged = objects_in(self.bucket, "orders", "log")[0]
+        os.truncate(damaged, 10)
+        undelete = ["undelete", "--topic", "orders", "--as", "partial"]
+        self.assertIn(f"{os.path.basename(damaged)} is corrupt", self.command(*undelete, status=1))
+        self.assertIn("partial-0: offsets 26 to", self.command(*undelete, "--accept-loss"))
 
     def test_the_deletion_of_a_topic_continues_after_an_outage_of_the_store_and_a_restart(self):
         self.cluster.create_tiered_topic("orders", 30, file_delete_delay_ms=0)
@@ -228,6 +246,13 @@ class Rebuilding(BucketTestCase):
         self.cluster = former
         self.start()
         self.assert_doctor_reports("remote-upload", "The cluster .* owns")
+
+    def test_attach_stops_if_the_first_segments_of_a_partition_lack_their_manifests(self):
+        self.cluster.create_tiered_topic("orders")
+        self.node.terminate(TIMEOUT)
+        os.remove(objects_in(self.bucket, "orders", "rsm-manifest")[0])
+        self.cluster = self.new_cluster(port_base=PORT_BASE + 10).start(TIMEOUT)
+        self.assertIn("has damaged or missing segments", self.command("attach", "--as-owner", status=1))
 
 
 class ThreeNewBrokers(BucketTestCase):

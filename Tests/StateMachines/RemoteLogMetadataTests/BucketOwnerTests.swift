@@ -41,34 +41,31 @@ import Testing
         }
     }
 
-    @Test
-    func `only a cluster that shares the token from before the owner's start may be the original`()
-    {
-        var renewed = owner
-        // The first renewal follows a start at offset 80. The second renewal is periodic.
-        for (token, offset) in [("t3", Offset(85)), ("t4", Offset(90))] {
-            renewed.renew(
-                token: token, issuedAt: offset, startOffset: Offset(80), now: Timestamp(0))
-        }
-        renewed.isDisputed = true
-        #expect(BucketOwner(parsing: renewed.text) == renewed)
-        let cases: [(tokens: [String], mayBeOriginal: Bool)] = [
-            (["t1", "t2"], true), (["t2", "other"], true), (["t1"], false), (["t2", "t3"], false),
+    @Test func `a broker is confirmed by its location or by another confirmed broker`() {
+        var confirmed = owner
+        confirmed.confirm([BrokerID(1): "i1", BrokerID(2): "i2"], by: BrokerID(1), at: "boot/1/7")
+        #expect(BucketOwner(parsing: confirmed.text) == confirmed)
+        let cases: [(incarnation: String, location: String, isConfirmed: Bool)] = [
+            ("restarted", "boot/1/7", true), ("i2", "another-boot/1/7", true),
+            ("copy", "boot/1/8", false), ("copy", "another-boot/1/7", false),
         ]
-        for (tokens, mayBeOriginal) in cases {
-            #expect(renewed.mayBeCopy(ofClusterWith: tokens) == mayBeOriginal)
+        for (incarnation, location, isConfirmed) in cases {
+            let broker = BucketOwner.BrokerIdentity(incarnation: incarnation, location: location)
+            #expect(confirmed.confirms(broker) == isConfirmed)
+            #expect(owner.confirms(broker), "an object without locations confirms every broker")
         }
     }
 
-    @Test
-    func
-        `a cluster without tokens may be the original of an owner that has issued the first token`()
-    {
-        var first = BucketOwner(clusterID: "cluster")
-        first.renew(token: "t0", issuedAt: Offset(5), startOffset: Offset(1), now: Timestamp(0))
-        let parsed = BucketOwner(parsing: first.text)
-        let results = [[], ["t0"], (1...16).map { "t\($0)" }].map(parsed.mayBeCopy)
-        #expect(results == [true, false, false])
+    @Test func `a former location and the location of a removed broker confirm no broker`() {
+        var confirmed = owner
+        let both = [BrokerID(1): "i1", BrokerID(2): "i2"]
+        confirmed.confirm(both, by: BrokerID(1), at: "former")
+        confirmed.confirm(both, by: BrokerID(2), at: "removed")
+        confirmed.confirm([BrokerID(1): "i3"], by: BrokerID(1), at: "current")
+        let results = ["former", "removed", "current"].map {
+            confirmed.confirms(BucketOwner.BrokerIdentity(incarnation: "i2", location: $0))
+        }
+        #expect(results == [false, false, true])
     }
 
     @Test func `the newest tokens and the token in the store are never obsolete`() {

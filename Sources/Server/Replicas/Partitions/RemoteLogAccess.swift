@@ -109,6 +109,8 @@ package struct RemoteLogFailure: Error, Hashable, Sendable {
         case encryption
         /// Another cluster writes to the bucket.
         case foreignBucket
+        /// The cluster may be a copy of the cluster that owns the bucket.
+        case unconfirmedOwner
         /// The topic `__remote_log_metadata` is unavailable or lacks a segment.
         case metadata
         /// The local log could not be read or changed.
@@ -138,6 +140,7 @@ extension RemoteLogFailure.Cause {
         case .corrupt: "corrupt-object"
         case .encryption: "encryption"
         case .foreignBucket: "foreign-bucket"
+        case .unconfirmedOwner: "unconfirmed-owner"
         case .metadata: "metadata"
         }
     }

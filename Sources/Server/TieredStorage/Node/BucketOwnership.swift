@@ -21,8 +21,8 @@ final class BucketOwnership: Sendable {
     /// The result of the latest check that has found an owner object.
     private enum State {
         case unknown
-        case owned(BucketOwner)
-        case denied(BucketOwner.Denial, RemoteLogFailure, by: BucketOwner)
+        case owned(BucketOwner, isConfirmed: Bool)
+        case denied(BucketOwner.Denial, RemoteLogFailure)
     }
 
     /// The maximum number of uploaded segments whose existence the broker checks if the store has no owner object.
@@ -32,44 +32,53 @@ final class BucketOwnership: Sendable {
     private let metadata: RemoteMetadataStore
     private let store: any ObjectStorage
     private let key: String
+    private let location: String
     private let state = Mutex(State.unknown)
-    private let isProbationOver = Mutex(false)
 
-    init(of storage: RemoteStorageManager, metadata: RemoteMetadataStore) {
-        (self.storage, self.metadata) = (storage, metadata)
+    init(of storage: RemoteStorageManager, metadata: RemoteMetadataStore, location: String) {
+        (self.storage, self.metadata, self.location) = (storage, metadata, location)
         store = storage.store
         key = storage.keys.ownerKey
     }
 
     /// The owner object, if the latest check has shown that this broker belongs to the owner.
-    var confirmedOwner: BucketOwner? {
-        state.withLock { if case .owned(let owner) = $0 { owner } else { nil } }
+    var owner: BucketOwner? {
+        state.withLock { if case .owned(let owner, _) = $0 { owner } else { nil } }
     }
 
     /// The reason why this broker does not belong to the owner, or nil if no check has denied the ownership.
-    var denial: (reason: BucketOwner.Denial, failure: RemoteLogFailure, owner: BucketOwner)? {
+    var denial: (reason: BucketOwner.Denial, failure: RemoteLogFailure)? {
         state.withLock {
-            guard case .denied(let reason, let failure, let owner) = $0 else { return nil }
-            return (reason, failure, owner)
+            guard case .denied(let reason, let failure) = $0 else { return nil }
+            return (reason, failure)
         }
     }
 
-    /// The failure that reports that another cluster disputes the ownership of this cluster, or nil.
-    var dispute: RemoteLogFailure? {
-        guard confirmedOwner?.isDisputed == true else { return nil }
+    /// The failure that reports that this broker belongs to the owner but may be part of a copy of the cluster, or nil.
+    var unconfirmedFailure: RemoteLogFailure? {
+        guard state.withLock({ if case .owned(_, false) = $0 { true } else { false } }) else {
+            return nil
+        }
         return RemoteLogFailure(
-            .foreignBucket,
-            "Two clusters with the same ID and the same addresses use \(store.url), and either may be a copy of "
-                + "the other, so no segment is deleted. Stop the copy, or set \(BucketOwner.readOnlyConfigName)=true "
-                + "on the copy. The original cluster must then take the prefix over."
+            .unconfirmedOwner,
+            "All brokers have started on other disks or after a reboot, exactly as a copy of this cluster would. "
+                + "The brokers still upload segments to \(store.url), but delete no segments there."
         )
     }
 
-    /// True while this broker may belong to a copy of the cluster, and must not delete segments (decision 0411).
-    var areDeletionsSuspended: Bool { !isProbationOver.withLock { $0 } || dispute != nil }
+    /// True if this broker is known not to be part of a copy of the cluster, and may delete segments (decision 0411).
+    var isConfirmed: Bool {
+        state.withLock { if case .owned(_, let isConfirmed) = $0 { isConfirmed } else { false } }
+    }
 
-    /// Records that an original cluster has had enough time to dispute the ownership since this broker started.
-    func endProbation() { isProbationOver.withLock { $0 = true } }
+    /// Returns `owner` with this broker's location, and with the incarnations of all registered brokers.
+    func confirmingBrokers(in owner: BucketOwner, _ context: ShardContext) -> BucketOwner {
+        var next = owner
+        let registered = context.image.allBrokers.map { ($0.id, $0.incarnationID.description) }
+        next.confirm(
+            Dictionary(uniqueKeysWithValues: registered), by: context.nodeID, at: location)
+        return next
+    }
 
     /// Checks the owner object. `completion` runs on the loop of `context`, and receives nil if this broker may change
     /// the bucket.
@@ -151,7 +160,7 @@ final class BucketOwnership: Sendable {
     }
 
     private func claim(in context: ShardContext, _ completion: @escaping Completion) {
-        var owner = BucketOwner(clusterID: context.node.clusterID)
+        var owner = confirmingBrokers(in: BucketOwner(clusterID: context.node.clusterID), context)
         owner.addresses = context.brokerAddresses
         let resume = context.callback { [self] (result: Result<Void, ObjectStorageError>) in
             if case .failure(let error) = result, error.kind != .alreadyExists {
@@ -169,7 +178,11 @@ final class BucketOwnership: Sendable {
                 clusterID: context.node.clusterID, address: context.address(of: context.nodeID),
                 tokens: context.ownerTokens)
         else {
-            state.withLock { $0 = .owned(owner) }
+            // A shard receives no image that precedes the registration of this process.
+            let identity = BucketOwner.BrokerIdentity(
+                incarnation: context.image.broker(context.nodeID)?.incarnationID.description ?? "",
+                location: location)
+            state.withLock { $0 = .owned(owner, isConfirmed: owner.confirms(identity)) }
             return nil
         }
         let finding =
@@ -186,7 +199,7 @@ final class BucketOwnership: Sendable {
             .foreignBucket,
             "\(finding), so this broker neither uploads nor deletes segments.")
         failure.time = context.loop.wallTime
-        state.withLock { $0 = .denied(denial, failure, by: owner) }
+        state.withLock { $0 = .denied(denial, failure) }
         return failure
     }
 }

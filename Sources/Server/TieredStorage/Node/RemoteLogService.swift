@@ -29,7 +29,8 @@ package final class RemoteLogService: Sendable {
         resizeThreadPools = backend.resizeThreadPools
         readAheadGroupBlocks = backend.prefersLargeReads ? 4 : 1
         metadata = RemoteMetadataStore(backend.makeMetadataClient(node), log: node.log)
-        ownership = BucketOwnership(of: backend.storage, metadata: metadata)
+        ownership = BucketOwnership(
+            of: backend.storage, metadata: metadata, location: backend.brokerLocation)
         let settings = node.configuration.settings
         readCache = RemoteReadCache(
             bytesMax: min(
@@ -83,7 +84,7 @@ extension RemoteLogFailure {
         case .store(let kind):
             [.accessDenied, .missingCredentials, .noSuchBucket].contains(kind) ? .error : .warn
         case .corrupt, .encryption, .foreignBucket: .error
-        case .metadata, .localLog: .warn
+        case .metadata, .localLog, .unconfirmedOwner: .warn
         }
     }
 

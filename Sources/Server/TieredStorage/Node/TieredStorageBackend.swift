@@ -53,6 +53,8 @@ public protocol RemoteLogMetadataListener: AnyObject, Sendable {
 /// client of the metadata topic.
 public struct TieredStorageBackend: Sendable {
     let storage: RemoteStorageManager
+    /// The identity of the broker's directory, which differs in every copy of that directory (decision 0411).
+    let brokerLocation: String
     /// True if each request to the store has a high fixed cost, as with S3. Read-ahead then downloads several blocks
     /// with one request (decision 0295).
     let prefersLargeReads: Bool
@@ -65,12 +67,13 @@ public struct TieredStorageBackend: Sendable {
     let makeMetadataClient: @Sendable (Node) -> any RemoteLogMetadataClient
 
     public init(
-        storage: RemoteStorageManager, prefersLargeReads: Bool = false,
+        storage: RemoteStorageManager, brokerLocation: String, prefersLargeReads: Bool = false,
         blockBytesMax: Int = 2 << 20,
         resizeThreadPools: (@Sendable (_ readThreads: Int, _ writeThreads: Int) -> Void)? = nil,
         makeMetadataClient: @escaping @Sendable (Node) -> any RemoteLogMetadataClient
     ) {
         (self.storage, self.makeMetadataClient) = (storage, makeMetadataClient)
+        self.brokerLocation = brokerLocation
         self.prefersLargeReads = prefersLargeReads
         self.blockBytesMax = blockBytesMax
         self.resizeThreadPools = resizeThreadPools ?? { _, _ in }

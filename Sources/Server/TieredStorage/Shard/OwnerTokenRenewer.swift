@@ -13,8 +13,8 @@ internal import Telemetry
 /// One run adds a token to the cluster metadata, and the next run writes that token to the owner object. The other
 /// brokers have received the token by then.
 ///
-/// A copy of the cluster can renew the token before the original cluster does. The original cluster then disputes the
-/// ownership, and a broker that has started deletes nothing until that dispute has had time to arrive (decision 0411).
+/// Only a confirmed broker writes the owner object, so a copy of the cluster never fences the original cluster. A
+/// confirmed broker also confirms the other brokers of its cluster (decision 0411).
 final class OwnerTokenRenewer {
     /// A token that a run has added to the cluster metadata.
     private struct IssuedToken {
@@ -28,21 +28,13 @@ final class OwnerTokenRenewer {
     /// The number of runs that a broker waits for each active broker with a lower ID, so that usually only one broker
     /// renews the token.
     private static let runsPerRank = 3
-    /// The number of runs that must find a token from after this broker's start before the broker deletes segments. A
-    /// running original cluster needs two runs to dispute that token.
-    private static let probationRuns = 5
 
     private let service: RemoteLogService
     private let context: ShardContext
-    /// The metadata offset at which this broker started.
-    private var startOffset: Offset?
     /// The metadata offset at which this broker started, or at which it last saw a change of a topic's configs.
-    private var changeOffset = Offset.zero
+    private var changeOffset: Offset?
     /// The token that the next run writes to the owner object.
     private var renewal: IssuedToken?
-    /// The token with which a fenced broker checks that its cluster metadata is up to date.
-    private var probe: IssuedToken?
-    private var remainingProbationRuns = OwnerTokenRenewer.probationRuns
     /// The number of consecutive runs that have found a renewal to be due.
     private var dueCount = 0
     private var isRunning = false
@@ -52,39 +44,37 @@ final class OwnerTokenRenewer {
     }
 
     func metadataChanged(_ delta: MetadataDelta) {
-        guard startOffset == nil || delta.configs.elements.contains(where: { $0.kind == .topic })
-        else { return }
-        changeOffset = context.image.position.lastOffset
-        startOffset = startOffset ?? changeOffset
+        if changeOffset == nil || delta.configs.elements.contains(where: { $0.kind == .topic }) {
+            changeOffset = context.image.position.lastOffset
+        }
+        // A rolling restart can move all brokers within one task interval, so a new process is confirmed at once.
+        let hasNewProcess = delta.brokers.elements.contains {
+            delta.before.broker($0)?.incarnationID != context.image.broker($0)?.incarnationID
+        }
+        if hasNewProcess, service.ownership.owner != nil { run(renewsToken: false) }
     }
 
-    func run() {
+    func run(renewsToken: Bool = true) {
         guard !isRunning, !context.isBucketReadOnly else { return }
         isRunning = true
+        let ownership = service.ownership
         // A cluster without segments claims the prefix only with its first upload.
-        service.ownership.confirm(mayClaim: !service.metadata.partitions.isEmpty, in: context) {
+        ownership.confirm(mayClaim: !service.metadata.partitions.isEmpty, in: context) {
             [self] failure in
-            if failure == nil, let owner = service.ownership.confirmedOwner {
-                probe = nil
-                advanceProbation(with: owner)
-                log(service.ownership.dispute)
+            guard failure == nil, let owner = ownership.owner else {
+                return finish(failure?.cause == .store(.noSuchKey) ? nil : failure)
+            }
+            guard ownership.isConfirmed else { return finish(ownership.unconfirmedFailure) }
+            let next = ownership.confirmingBrokers(in: owner, context)
+            // A broker that has lost its lease may have outdated registrations.
+            if next != owner, context.node.lease.isRenewing(at: context.loop.clock) {
+                ownership.replace(with: next, in: context, finish)
+            } else if renewsToken {
                 renewToken(of: owner)
-            } else if failure?.cause == .foreignBucket, let denial = service.ownership.denial,
-                denial.reason == .outdatedMetadata, !context.isBucketReadOnly
-            {
-                log(failure)
-                disputeOwnership(of: denial.owner)
             } else {
-                finish(failure?.cause == .store(.noSuchKey) ? nil : failure)
+                finish(nil)
             }
         }
-    }
-
-    private func advanceProbation(with owner: BucketOwner) {
-        if remainingProbationRuns > 0, owner.isRenewed(since: startOffset ?? .zero) {
-            remainingProbationRuns -= 1
-        }
-        if remainingProbationRuns == 0 || !canStoreTokens { service.ownership.endProbation() }
     }
 
     private func renewToken(of owner: BucketOwner) {
@@ -94,39 +84,9 @@ final class OwnerTokenRenewer {
             return finish(nil)
         }
         var next = owner
-        next.renew(
-            token: issued.token, issuedAt: issued.offset, startOffset: startOffset ?? .zero,
-            now: context.loop.wallTime)
+        (next.token, next.metadataOffset) = (issued.token, issued.offset)
+        next.renewalTime = context.loop.wallTime
         service.ownership.replace(with: next, in: context, finish)
-    }
-
-    /// Marks the owner object as disputed if the owner may be a copy of this cluster.
-    ///
-    /// A broker also lacks a token of its own cluster while its metadata lags. The broker therefore adds a probe token
-    /// to the metadata first. Once the broker has received the probe, it has also received all earlier tokens.
-    private func disputeOwnership(of owner: BucketOwner) {
-        let tokens = context.ownerTokens
-        guard !owner.isDisputed, owner.mayBeCopy(ofClusterWith: tokens) else { return finish(nil) }
-        guard let probe, probe.owner.mayBeCopy(ofClusterWith: tokens) else {
-            return issueToken(after: owner) { [self] issued in
-                self.probe = issued
-                finish(nil)
-            }
-        }
-        guard tokens.contains(probe.token) else { return finish(nil) }
-        var disputed = owner
-        disputed.isDisputed = true
-        service.ownership.replace(with: disputed, in: context, finish)
-    }
-
-    /// Adds a new token to the cluster metadata, and calls `then`. A failure ends the run instead.
-    private func issueToken(after owner: BucketOwner, then: @escaping (IssuedToken) -> Void) {
-        let issued = IssuedToken(
-            token: UUID.random { context.node.world.entropy.next() }.description,
-            offset: context.image.position.lastOffset, owner: owner)
-        service.metadata.changeOwnerTokens(.append, [issued.token], in: context) { [self] failure in
-            if failure == nil { then(issued) } else { finish(failure) }
-        }
     }
 
     /// False while a broker runs Apache Kafka, which cannot append to a config that it does not know.
@@ -135,7 +95,8 @@ final class OwnerTokenRenewer {
     private func isDue(_ owner: BucketOwner) -> Bool {
         owner.addresses != context.brokerAddresses
             || canStoreTokens
-                && owner.needsRenewal(changeOffset: changeOffset, now: context.loop.wallTime)
+                && owner.needsRenewal(
+                    changeOffset: changeOffset ?? .zero, now: context.loop.wallTime)
     }
 
     private func startRenewal(of owner: BucketOwner) {
@@ -151,7 +112,11 @@ final class OwnerTokenRenewer {
             return service.ownership.replace(with: next, in: context, finish)
         }
         let obsolete = owner.obsoleteTokens(among: context.ownerTokens)
-        issueToken(after: owner) { [self] issued in
+        let issued = IssuedToken(
+            token: UUID.random { context.node.world.entropy.next() }.description,
+            offset: context.image.position.lastOffset, owner: owner)
+        service.metadata.changeOwnerTokens(.append, [issued.token], in: context) { [self] failure in
+            guard failure == nil else { return finish(failure) }
             renewal = issued
             guard !obsolete.isEmpty else { return finish(nil) }
             service.metadata.changeOwnerTokens(.subtract, obsolete, in: context, then: finish)

@@ -140,7 +140,7 @@ package final class RemoteLogManager: RemoteLogAccess {
     // MARK: Requests of the replicas
 
     package var ownsBucket: Bool {
-        service.ownership.confirmedOwner != nil && !context.isBucketReadOnly
+        service.ownership.owner != nil && !context.isBucketReadOnly
     }
 
     package func read(_ request: RemoteReadRequest, from partition: Partition) -> RemoteReadResult {

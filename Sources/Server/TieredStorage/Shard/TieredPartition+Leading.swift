@@ -317,9 +317,9 @@ extension TieredPartition {
         let uploadFailure = copying.failure ?? confirming.failure ?? denial
         status.copyFailure = metadataLoss ?? loading.failure ?? uploadFailure
         status.readFailure = readFailure
-        var dispute = service.ownership.dispute
-        dispute?.time = context.loop.wallTime
-        status.deleteFailure = deleting.failure ?? recordingLogStart.failure ?? dispute
+        var unconfirmed = context.isBucketReadOnly ? nil : service.ownership.unconfirmedFailure
+        unconfirmed?.time = context.loop.wallTime
+        status.deleteFailure = deleting.failure ?? recordingLogStart.failure ?? unconfirmed
         if partition.isWaitingToLead {
             let bucketFailure = isLoaded ? nil : checkingBucket.failure
             status.leaderStartFailure = recovering.failure ?? bucketFailure ?? loading.failure

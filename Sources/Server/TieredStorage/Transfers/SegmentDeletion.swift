@@ -27,7 +27,7 @@ struct SegmentDeletion {
         context: ShardContext
     ) -> [RemoteSegmentMetadata] {
         guard !due.isEmpty, !context.isDeletionHeld, !context.isBucketReadOnly,
-            !service.ownership.areDeletionsSuspended
+            service.ownership.isConfirmed
         else { return [] }
         let (delay, now) = (context.brokerSettings.remoteDeleteDelay, context.loop.wallTime)
         return due.filter { !list.isInGracePeriod($0, of: delay, at: now) }

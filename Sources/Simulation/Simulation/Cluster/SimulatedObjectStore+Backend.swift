@@ -23,7 +23,8 @@ extension SimulatedObjectStore {
             // With this block size, a segment of 1 KiB has several blocks, and read-ahead downloads the blocks in two
             // groups.
             return TieredStorageBackend(
-                storage: storage, prefersLargeReads: true, blockBytesMax: 192
+                storage: storage, brokerLocation: "simulated", prefersLargeReads: true,
+                blockBytesMax: 192
             ) {
                 MetadataTopicClient(node: $0, settings: settings, runtime: runtime)
             }

@@ -126,6 +126,7 @@ extension NodeObservations {
         case "corrupt-object": "an object is corrupt or truncated"
         case "encryption": "an encryption key is missing or wrong"
         case "foreign-bucket": "another cluster uses the same bucket and prefix"
+        case "unconfirmed-owner": "its cluster may be a copy of another cluster"
         case "metadata": "the topic __remote_log_metadata is unavailable or incomplete"
         case "local-log": "a local segment cannot be read"
         default: "the object store rejects its requests"

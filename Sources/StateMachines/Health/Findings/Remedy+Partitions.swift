@@ -147,6 +147,7 @@ extension Remedy {
         case "missing-object", "corrupt-object": [.restoreObjects, .skipRecords]
         case "encryption": [.listEncryptionKeys]
         case "foreign-bucket": [.separatePrefixes, .takeOverPrefix]
+        case "unconfirmed-owner": [.makeCopyReadOnly, .confirmOriginal]
         case "metadata": [.explainRemoteMetadata, .rebuildRemoteIndex]
         case "local-log": [.verifyReplicas]
         default: [.correctStoreRequest]
@@ -199,6 +200,16 @@ extension Remedy {
     static let takeOverPrefix = discarding(
         "the other cluster's remote records, which this cluster may then delete",
         "only if this cluster replaces the other cluster, check its topic configs and take the prefix over",
+        run: "martlet tiered-storage take-over --config FILE")
+
+    static let makeCopyReadOnly = keepingData(
+        "if this cluster is a copy, make it read-only",
+        run: "martlet configs --alter --entity-type brokers --entity-default "
+            + "--add-config remote.log.storage.read.only=true")
+
+    static let confirmOriginal = discarding(
+        "the remote records that this cluster has expired or deleted",
+        "only if this cluster is the original, for example after a reboot, confirm that it owns the prefix",
         run: "martlet tiered-storage take-over --config FILE")
 
     static let separatePrefixes = keepingData("give each cluster a prefix of its own")

@@ -12,6 +12,7 @@ internal import ToolKit
 struct PrefixOwnership {
     /// The time within which a renewal that the former owner had started is expected to reach the store.
     private static let settlingTime = Duration.seconds(2)
+    private static let attemptsMax = 3
     private static let allBrokers = ConfigResource(.broker, "")
 
     let bucket: Bucket
@@ -55,10 +56,7 @@ struct PrefixOwnership {
 
     /// Throws unless the cluster may change the bucket.
     func require() async throws(ToolFailure) {
-        let owner = try await readOwner()
-        let dispute =
-            owner?.isDisputed == true ? "Another cluster disputes the ownership of \(url)." : nil
-        guard let denial = try await denial(by: owner) ?? dispute else { return }
+        guard let denial = try await denial(by: readOwner()) else { return }
         throw .failed(
             "\(denial) Correct --config or --bootstrap-server, or run martlet tiered-storage take-over."
         )
@@ -84,6 +82,24 @@ struct PrefixOwnership {
         owner.token = token
         // The brokers must know the token before the store has it. They add their addresses to the object later.
         try await change(.append(BucketOwner.tokensConfigName, token))
+        // A write of the former owner that was in flight can undo the take-over.
+        for attempt in 1...Self.attemptsMax {
+            try await write(owner)
+            try await change(.set(BucketOwner.readOnlyConfigName, "false"))
+            guard await pause(for: Self.settlingTime) else { throw .exit(ExitCode.interrupted) }
+            guard let denial = try await denial(by: readOwner()) else { break }
+            guard attempt < Self.attemptsMax else {
+                throw .failed(
+                    "The former owner keeps renewing its ownership. \(denial) This cluster is no longer read-only, "
+                        + "but does not change the bucket. Stop the former owner, and run the command again."
+                )
+            }
+        }
+        host.output.line(
+            "This cluster now owns \(url). No other Martlet cluster changes its objects.")
+    }
+
+    private func write(_ owner: BucketOwner) async throws(ToolFailure) {
         do {
             try await bucket.request { [content = SharedBytes(utf8: owner.text)] in
                 $0.write(
@@ -92,14 +108,6 @@ struct PrefixOwnership {
         } catch {
             throw .failed("The owner object cannot be written: \(error.description)")
         }
-        try await change(.set(BucketOwner.readOnlyConfigName, "false"))
-        guard await pause(for: Self.settlingTime) else { throw .exit(ExitCode.interrupted) }
-        if let denial = try await denial(by: readOwner()) {
-            throw .failed(
-                "The former owner has renewed its ownership. \(denial) Run the command again.")
-        }
-        host.output.line(
-            "This cluster now owns \(url). No other Martlet cluster changes its objects.")
     }
 
     private func change(_ change: ConfigChange) async throws(ToolFailure) {
