@@ -19,8 +19,8 @@ SuccessAction=exit
 FailureAction=exit
 [Service]
 Type=oneshot
-ExecStart=bash -euxo pipefail /root/script
-StandardOutput=append:/root/script.log
+ExecStart=bash -euxo pipefail /script
+StandardOutput=append:/script.log
 """
 TIMEOUT = 600
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
@@ -66,13 +66,13 @@ class MinimalSystem:
 
     def boot(self, script):
         """Boots the system with systemd and without a network, and runs a script as root."""
-        (self.root / "root/script").write_text(f"trap 'journalctl --unit=martlet* --lines=40' ERR\n{script}")
+        (self.root / "script").write_text(f"trap 'journalctl --unit=martlet* --lines=40' ERR\n{script}")
         (self.root / "etc/systemd/system/script.service").write_text(SCRIPT_UNIT)
         container = ["systemd-nspawn", "--register=no", "--keep-unit", "--private-network", "--directory", self.root]
         try:
             output_of(*container, "--boot", "--", "--unit=script.service")
         except AssertionError as error:
-            error.add_note((self.root / "root/script.log").read_text()[-8000:])
+            error.add_note((self.root / "script.log").read_text()[-8000:])
             raise
 
     def install(self, packages):
