@@ -41,6 +41,9 @@ public struct BucketInventory: Sendable {
 }
 
 extension RemoteStorageManager {
+    /// The limit of a segment's end offset, which leaves room for the records that follow the segment.
+    private static let offsetMax = Offset(1 << 62)
+
     /// Derives the metadata of a listed segment from its manifest. This method needs no encryption key, and reads no
     /// other object. It fails with `corrupt` if the manifest is invalid or contradicts the listing.
     public func readMetadata(
@@ -63,7 +66,7 @@ extension RemoteStorageManager {
     {
         let name = segment.name
         guard let summary = document.summary, document.startOffset == name.startOffset,
-            summary.endOffset >= name.startOffset, summary.endOffset < Offset(Int64.max),
+            summary.endOffset >= name.startOffset, summary.endOffset < Self.offsetMax,
             let size = Int32(exactly: document.chunks.segmentSize),
             let metadata = RemoteSegmentMetadata(
                 id: name.segmentID, offsets: name.startOffset..<summary.endOffset.next,

@@ -247,12 +247,23 @@ class Rebuilding(BucketTestCase):
         self.start()
         self.assert_doctor_reports("remote-upload", "The cluster .* owns")
 
-    def test_attach_stops_if_the_first_segments_of_a_partition_lack_their_manifests(self):
-        self.cluster.create_tiered_topic("orders")
+    def test_attach_names_a_missing_first_manifest_and_a_damaged_last_segment(self):
+        self.cluster.create_tiered_topic("orders", 60)
         self.node.terminate(TIMEOUT)
-        os.remove(objects_in(self.bucket, "orders", "rsm-manifest")[0])
         self.cluster = self.new_cluster(port_base=PORT_BASE + 10).start(TIMEOUT)
-        self.assertIn("has damaged or missing segments", self.command("attach", "--as-owner", status=1))
+        first, last = map(pathlib.Path, objects_in(self.bucket, "orders", "rsm-manifest"))
+        indexes = last.with_suffix(".indexes")
+        damages = {
+            first: None,
+            last: re.sub(rb'("endOffset": ?)51', rb"\g<1>%d" % (2**63 - 2), last.read_bytes()),
+            indexes: b"x" * indexes.stat().st_size,
+        }
+        for path, damaged in damages.items():
+            intact = path.read_bytes()
+            path.write_bytes(damaged) if damaged else path.unlink()
+            output = self.command("attach", "--as-owner", status=1)
+            self.assertRegex(output, f"(?s){re.escape(path.stem)}.*has damaged or missing segments")
+            path.write_bytes(intact)
 
 
 class ThreeNewBrokers(BucketTestCase):

@@ -1,6 +1,8 @@
+internal import Bytes
 internal import Model
 internal import RemoteStorage
 internal import TieredBucket
+internal import ToolKit
 
 /// The topics of a bucket that `martlet tiered-storage attach` creates, and the reasons why the command must stop.
 struct AttachmentPlan {
@@ -47,5 +49,44 @@ struct AttachmentPlan {
                 attachments.append(attachment)
             }
         }
+    }
+}
+
+extension Bucket {
+    /// Reads the state with which each partition of a topic would continue, and returns one sentence for each partition
+    /// whose state is damaged. Such a partition would never get a leader. This method downloads no records.
+    func findDamageInLastSegments(of topic: StoredTopic) async throws(ToolFailure) -> [String] {
+        var damage: [String] = []
+        for (_, segments) in topic.partitions(where: { !$0.listed.isDeleted }) {
+            guard let last = StoredTopic.newest(among: segments) else { continue }
+            let problem: String?
+            do throws(RemoteStorageError) {
+                problem = try await findProblem(inStateOf: last)
+            } catch {
+                guard error.isDamage else {
+                    throw .failed("The bucket cannot be read: \(error.description)")
+                }
+                problem = error.description
+            }
+            guard let problem else { continue }
+            damage.append(
+                "The object \(manager.keys.key(.indexes, of: last.listed.name)) is corrupt: \(problem). The "
+                    + "partition cannot continue until you restore or remove the objects of that segment."
+            )
+        }
+        return damage
+    }
+
+    private func findProblem(inStateOf segment: StoredTopic.Segment)
+        async throws(RemoteStorageError) -> String?
+    {
+        let manifest = try await perform {
+            $0.readManifest(of: RemoteSegment(name: segment.listed.name), completion: $1)
+        }
+        var indexes: [RemoteIndexKind: SharedBytes] = [:]
+        for kind in [RemoteIndexKind.transaction, .producerSnapshot, .leaderEpoch] {
+            indexes[kind] = try await perform { $0.readIndex(kind, of: manifest, completion: $1) }
+        }
+        return RemoteLogVerification.findProblem(in: indexes, of: segment.metadata)
     }
 }

@@ -227,7 +227,7 @@ struct RemoteLogVerification {
 
     /// Decodes the transaction index, the producer snapshot and the leader epochs as a broker does. Returns a
     /// description of the first problem, or nil.
-    private static func findProblem(
+    static func findProblem(
         in indexes: [RemoteIndexKind: SharedBytes], of segment: RemoteSegmentMetadata
     ) -> String? {
         do throws(DecodeError) {

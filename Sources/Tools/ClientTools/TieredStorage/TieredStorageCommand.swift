@@ -182,7 +182,12 @@ package enum TieredStorageCommand: Tool {
 
         /// Returns true unless a damaged or ambiguous topic has prevented the attachment.
         func attach() async throws(ToolFailure) -> Bool {
-            let stored = try await readSelectedTopics(of: listBucket().segments)
+            var stored = try await readSelectedTopics(of: listBucket().segments)
+            for index in stored.indices {
+                let damage = try await bucket.findDamageInLastSegments(of: stored[index])
+                print(damage.map { "\(stored[index].label): \($0)" })
+                stored[index].damage += damage
+            }
             try requireSelection(among: stored.map { ($0.name, $0.id) }, "the bucket")
             guard !stored.isEmpty else {
                 throw .failed(
