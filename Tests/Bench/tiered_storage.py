@@ -345,8 +345,8 @@ def measure_read_ahead(table, _, programs):
                 consume(cluster, topic, partitions, count, rate and record_bytes / rate)
                 delivered = value(node, REMOTE_BYTES[1])
                 speed = f"{rate / 1e6:g} MB/s" if rate else "full speed"
-                name = f"tiered: downloaded / delivered, {partitions} partitions, {speed}"
-                table.row(name, sum(relay.response_sizes) / delivered, "x", f"{delivered / 1e6:.0f} MB delivered")
+                name = f"tiered: downloads, {partitions} partitions, {speed}"
+                table.row(name, sum(relay.response_sizes) / delivered, "x", f"{delivered / 1e6:.0f} MB")
 
 
 def consume(cluster, topic, partitions, count, pause):

@@ -138,14 +138,14 @@ class OnSeaweedFS(TieredTestCase):
             bounds = (each.headers["Range"].removeprefix("bytes=").split("-") for each in reads)
             return sorted((int(first), int(last) + 1) for first, last in bounds)
 
-        smallest, group = 64 << 10, 8 << 20
+        initial, group = 1 << 20, 8 << 20
         self.start(1, self.url("ahead")).start(TIMEOUT).create_tiered_topic("orders", 2700, segment_bytes=100 << 20)
         upload_requests = len(self.proxy.requests)
         delivered = 0
         while delivered < 4 << 20:
             offset = delivered // RECORD_SIZE
             delivered += len(eventually(lambda at=offset: self.cluster.fetch("orders", at)[0]["Records"], "records"))
-            self.assertLessEqual(downloads()[-1][1], 1.3 * delivered + 2 * smallest)
+            self.assertLessEqual(downloads()[-1][1], 1.3 * delivered + initial)
 
         # The requests grow with the bytes that the consumer has read, and no byte is downloaded twice.
         self.assert_reads("orders", range(2700))

@@ -177,6 +177,12 @@ final class RemoteReadCache: Sendable {
         blockBytes >> (unreadBytes(now: now) / (bytesMax / 4))
     }
 
+    /// Returns the size in bytes of the download that a new reader may start. All new readers share two blocks, so a
+    /// single reader gets a full response at once, and a fetch of many partitions starts with the smallest downloads.
+    func initialDownloadBytes(now: Instant) -> Int {
+        min(blockBytes / 2, 2 * blockBytes - unreadBytes(now: now))
+    }
+
     /// Returns the number of bytes to download ahead of a reader that has read `sequentialBytes` without a seek.
     ///
     /// The result is at most a quarter of `sequentialBytes`, which limits the waste if the reader stops. The unread

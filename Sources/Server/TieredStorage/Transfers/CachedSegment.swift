@@ -39,7 +39,7 @@ struct CachedSegment {
     /// The value of `RemoteReadRequest.hasWaited` for this read.
     var hasWaited = true
     /// The number of bytes that this reader has read without a seek. A download exceeds the bytes that the reader needs
-    /// by at most a quarter of this number, or by the smallest download.
+    /// by at most a quarter of this number, or by the cache's initial download.
     var sequentialBytes = 0
     /// The entries that this reader has used. Their positions do not overlap, so a response contains exactly the bytes
     /// that were verified, even if the cache replaces an entry during the read.
@@ -212,9 +212,10 @@ struct CachedSegment {
                 continue
             }
             let start = next
-            let sizeLimit = min(
-                service.readCache.downloadBytes(now: loop.now),
-                max(sequentialBytes / 4, positions.upperBound - start))
+            let wanted = max(
+                sequentialBytes / 4, positions.upperBound - start,
+                service.readCache.initialDownloadBytes(now: loop.now))
+            let sizeLimit = min(wanted, service.readCache.downloadBytes(now: loop.now))
             let entry =
                 cachedRange(at: start, ranges) ?? ranges.download(at: start, sizeLimit: sizeLimit)
             next = entry.upperBound
