@@ -41,7 +41,7 @@ public struct BucketInventory: Sendable {
 }
 
 extension RemoteStorageManager {
-    /// The limit of a segment's end offset, which leaves room for the records that follow the segment.
+    /// The limit of a segment's end offset, so that the offsets of later records cannot overflow.
     private static let offsetMax = Offset(1 << 62)
 
     /// Derives the metadata of a listed segment from its manifest. This method needs no encryption key, and reads no
