@@ -279,6 +279,44 @@ struct RecoveryPropertyTests {
         #expect((try? areAccepted()) != true)
     }
 
+    @Test(arguments: [true, false], 0..<20)
+    func `deleted segments that were never synced neither cause a report nor hide a loss`(
+        isTiered: Bool, seed: Int
+    ) throws {
+        var history = try syncedHistory(seed: seed)
+        try history.log.forgetRemoteSegments()
+        for _ in 0..<3 {
+            for _ in 0..<3 { try history.appendAsLeader() }
+            try history.log.roll(now: 1000)
+        }
+        let (log, system, end) = (history.log, history.system, history.log.logEndOffset)
+        let unsynced = log.segments[log.segmentCount - 2 - seed % 2].path(.log)
+        let start = isTiered ? log.earliestOffset : end
+        // The log withdraws its claims, but the power fails before the files are renamed.
+        if isTiered {
+            _ = try log.deleteUploadedSegments(
+                below: end, age: nil, bytes: 0, highWatermark: end, now: 1000)
+        } else {
+            try log.advanceLogStart(to: end)
+            _ = try log.deleteSegmentsBelowStart()
+        }
+        try history.appendAsLeader()
+        try log.complete(log.prepareFlush())
+        let (batches, isDamaged) = (try history.test.readAll(), seed % 5 == 0)
+        // The end of a deleted segment is either missing or zeroed.
+        let bytes = try #require(system.contents(unsynced))
+        let zeros = [UInt8](repeating: 0, count: seed % 4 < 2 ? 0 : bytes.count)
+        system.write(Array(bytes.prefix(seed % 3 * bytes.count / 3)) + zeros, to: unsynced)
+        if isDamaged { try system.remove(log.active.path(.log)) }
+        system.crash(keepEverything: true)
+        try history.open(history.test.saved, confirmsGaps: false)
+        try #require(history.log.health.isWhole != isDamaged, "\(history.log.health)")
+        guard !isDamaged else { return }
+        #expect(history.log.recoveryReport.setAside.isEmpty && !history.log.lacksProducerState)
+        #expect(try history.test.readAll() == batches)
+        #expect([history.log.earliestOffset, history.log.logStartOffset] == [start, end])
+    }
+
     @Test func `a log is incomplete if the journal that it has used was not replayed`() throws {
         let (own, other) = (DirectoryID(UUID(high: 1, low: 1)), DirectoryID(UUID(high: 1, low: 2)))
         for (replayed, isIncomplete) in [([own, other], false), ([other], true)] {

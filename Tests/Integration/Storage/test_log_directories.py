@@ -157,6 +157,13 @@ class Moves(Directories):
         self.node.start()
         self.node.wait_ready()
         self.assertIn("futureLogPromoted", self.node.tail(200))
+        self.node.kill()
+        # A power loss before the first sync of a future log leaves a directory without a topic ID.
+        unsynced = f"{place}.{'1' * 32}-future"
+        os.mkdir(unsynced)
+        self.node.start()
+        self.node.wait_ready()
+        self.wait_until("the unsynced future log is removed", lambda: not os.path.exists(unsynced))
         self.assertEqual(len(read_all(self.cluster.bootstrap, "orders", 0)), 121)
 
     def test_compacted_log_moves_to_another_directory_and_back(self):

@@ -310,6 +310,25 @@ struct JournalTests {
         #expect(try broker.values(in: path) == (isRemoved ? [] : ["old"]))
     }
 
+    @Test(arguments: [true, false])
+    func `a log without a manifest and a topic ID lacks entries only if a checkpoint lists it`(
+        isListed: Bool
+    ) throws {
+        let broker = try JournaledBroker()
+        try broker.write("old")
+        let path = try #require(try broker.log.renameForDeletion(UUID(high: 1, low: 1)))
+        try broker.disk.removeTree(path)
+        // A power loss before the first sync of the next log leaves only empty files.
+        try broker.disk.createDirectory("/data/orders-0", withParents: false)
+        for name in ["partition.metadata", PartitionLog.manifestName, "00000000000000000000.log"] {
+            broker.disk.write([], to: "/data/orders-0/\(name)")
+        }
+        try OffsetCheckpoint(.highWatermark, in: "/data", on: broker.disk)
+            .write([broker.partition.name: isListed ? 1 : 0])
+        let (log, journal) = try broker.recover()
+        #expect([log.health.isIncomplete, journal.problem != nil] == [isListed, isListed])
+    }
+
     @Test func `replay finds a log that an operator has moved to another log directory`() throws {
         let broker = try JournaledBroker()
         let size = broker.log.size

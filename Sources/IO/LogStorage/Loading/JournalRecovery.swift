@@ -38,16 +38,18 @@ public struct JournalRecovery: Sendable {
         for log in replay.unmatchedLogs {
             let (name, end) = (log.source.partition, log.offsets.upperBound)
             let paths = ([directory] + directories).map { PathName.join($0, name.description) }
+            // The broker removes a deleted log from the checkpoint files before it removes the log's files.
+            let isCheckpointed =
+                max(recoveryPoints[name] ?? .zero, highWatermarks[name] ?? .zero) > .zero
             guard let path = paths.first(where: fileSystem.exists) else {
-                // The broker removes a deleted log from the checkpoint files before it removes the log's files.
-                if max(recoveryPoints[name] ?? .zero, highWatermarks[name] ?? .zero) > .zero {
-                    strandedLogs.append(log)
-                }
+                if isCheckpointed { strandedLogs.append(log) }
                 continue
             }
             if log.cause == .noManifest {
+                // A log syncs its topic ID before its first journal entry. A directory without a topic ID is therefore
+                // a newer log that was never synced, unless the checkpoint files show that the partition had records.
                 guard recoveryPoints[name] ?? .zero < end,
-                    try mayBelong(path, to: log.source.topicID),
+                    try topicID(ofLogAt: path).map({ $0 == log.source.topicID }) ?? isCheckpointed,
                     try !ReadOnlyLog(in: path, on: fileSystem).reaches(end)
                 else { continue }
             }
@@ -69,13 +71,12 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// Returns false if the log at `path` has another topic ID.
-    private func mayBelong(_ path: String, to topicID: TopicID) throws(LogError) -> Bool {
+    /// Returns the topic ID of the log at `path`, or nil if its `partition.metadata` file is missing or corrupt.
+    private func topicID(ofLogAt path: String) throws(LogError) -> TopicID? {
         do throws(LogError) {
-            return try PartitionMetadataFile(in: path, on: fileSystem).read().map { $0 == topicID }
-                ?? true
+            return try PartitionMetadataFile(in: path, on: fileSystem).read()
         } catch .corruptFile {
-            return true
+            return nil
         } catch {
             throw error
         }

@@ -39,6 +39,16 @@ extension LogLoader {
         return files
     }
 
+    /// Removes the `files` below `end`, which belong to segments that the log had deleted before the crash.
+    func completeDeletion(below end: Offset, _ files: Set<SegmentFileName>) throws(LogError) {
+        // A killed process may not have synced the manifest that withdraws the claims on these segments.
+        try syncing { () throws(FileError) in try fileSystem.sync(.file(local.manifest.path)) }
+        for name in files.filter({ $0.offset < end }).map(\.description).sorted() {
+            try removeLeftover(removing: name)
+        }
+        try log.syncDirectory()
+    }
+
     private static func leftover(_ name: String, _ suffix: String) -> SegmentFileName? {
         name.hasSuffix(suffix) ? SegmentFileName(String(name.dropLast(suffix.count))) : nil
     }

@@ -35,7 +35,7 @@ struct LogLoader {
     }
 
     /// Loads the log from the files with these `names`. Returns nil on success. Returns the value for `rescanOffset` if
-    /// the loader has corrected batches, so that a new `PartitionLog` must be loaded.
+    /// the loader has corrected batches or removed segments, so that a new `PartitionLog` must be loaded.
     func load(_ names: [String]) throws(LogError) -> Offset? {
         let legacy = LegacyMarkers(history.wasUsedByKafka ? [] : names)
         local.legacyMarkers = LegacyMarkers(names).names
@@ -59,6 +59,11 @@ struct LogLoader {
             progress?(planner.examinations.count - examined.count)
             let hasIndex = files.contains(SegmentFileName(task.baseOffset, .transactionIndex))
             examined.append(try examine(task, hasTransactionIndex: hasIndex))
+        }
+        if contents.damage == nil, let end = planner.endOfIncompleteLeftovers(examined.map(\.scan))
+        {
+            try completeDeletion(below: end, files)
+            return Offset(.max)
         }
         let firstScanned = examined.compactMap(\.scannedFrom).min()
         if try correctHeaders(examined) { return firstScanned }

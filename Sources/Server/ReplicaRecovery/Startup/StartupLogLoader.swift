@@ -440,8 +440,8 @@ package final class StartupLogLoader: Sendable {
                         newID: LogIdentity(UUID.random { node.world.entropy.next() }),
                         on: node.world.fileSystem, now: now)
                     guard let id = opened.topicID else {
-                        log.warn("directoryIgnored", ["path": path])
-                        return
+                        opened.closeWithoutSync()
+                        return removeUnusableFuture(of: name, at: path)
                     }
                     passToShard(
                         LoadedLog(
@@ -451,6 +451,20 @@ package final class StartupLogLoader: Sendable {
                     log.warn("futureLogOpenFailed", ["path": path, "cause": error])
                 }
             }
+        }
+    }
+
+    /// Removes a future log without a topic ID, which a power loss before its first sync leaves behind. The future log
+    /// stays if the partition has no current log, because it may then be the only copy.
+    private func removeUnusableFuture(of name: TopicPartition, at path: String) {
+        let logs = state.withLock { $0.contents }.values.lazy.flatMap(\.logs)
+        guard logs.contains(where: { $0.partition == name }) else {
+            return log.warn("directoryIgnored", ["path": path])
+        }
+        do throws(FileError) {
+            try node.world.fileSystem.removeTree(path)
+        } catch {
+            log.warn("replicaDeleteFailed", ["path": path, "cause": error])
         }
     }
 

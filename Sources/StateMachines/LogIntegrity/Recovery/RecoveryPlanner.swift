@@ -92,6 +92,26 @@ public struct RecoveryPlanner: Sendable {
 
     // MARK: Planning
 
+    /// Returns the offset below which the loader must remove all segments before it requests a plan, or nil if the log
+    /// has no such segments. The manifest's body must be valid.
+    ///
+    /// The manifest lists every segment that the log has not deleted. A crash can restore deleted segments, and these
+    /// segments may never have been synced. Recovery adopts them only if they are complete.
+    ///
+    /// - Parameter scans: The result of each of the `examinations`.
+    public func endOfIncompleteLeftovers(_ scans: [SegmentScan]) -> Offset? {
+        let end = firstClaimedSegment
+        guard let head, head.isTiered || end <= head.startOffset,
+            head.swapRange?.lowerBound ?? end >= end, evidence.policy != .endAtAnyDamage
+        else { return nil }
+        let isIncomplete = zip(examinations, scans).contains { task, scan in
+            guard task.baseOffset < end else { return false }
+            return scan.end.offset < min(task.nextSegment ?? end, end) || scan.remainder != nil
+                || !scan.damage.isEmpty
+        }
+        return isIncomplete ? end : nil
+    }
+
     /// Returns the plan for the log.
     ///
     /// - Parameter scans: The result of each of the `examinations`.
