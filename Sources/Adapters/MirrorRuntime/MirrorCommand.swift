@@ -28,6 +28,8 @@ final class MirrorCommand {
     private var completion: ((ClusterMirrorResult) -> Void)?
     private var result = ClusterMirrorResult()
     private var client: SourceCluster?
+    /// True if the command starts topics, and must then also start the topic of the schema registry.
+    private var impliesSchemas = false
 
     init(
         _ command: ClusterMirrorCommand, _ manager: MirrorManager,
@@ -119,7 +121,7 @@ final class MirrorCommand {
                             "topics": result.selectedTopics.count,
                         ])
                 }
-                finish()
+                impliesSchemas ? startSchemas() : finish()
             }
         }
     }
@@ -222,6 +224,7 @@ final class MirrorCommand {
 
     private func start() throws(MirrorError) {
         let planner = try planner()
+        impliesSchemas = try planner.impliesSchemas(command)
         try connect(planner.mirror.definition) { [self] (client, topology) throws(MirrorError) in
             let topics = SourceTopic.all(in: topology)
             let names = try planner.topics(toStartFor: command, among: Array(topics.keys))
@@ -230,14 +233,6 @@ final class MirrorCommand {
                 result.warnings.append(
                     "No topic of the source matches yet, or the source denies DESCRIBE on the matching topics."
                 )
-            }
-            let schemas: Identifier = "_schemas"
-            if topics[schemas] != nil, !names.contains(schemas),
-                !planner.settings.selects(topic: schemas)
-            {
-                result.warnings.append(
-                    "The source has a schema registry. To keep the schemas and their IDs, also mirror "
-                        + "the topic \(schemas).")
             }
             client.unreadableTopics(among: names, in: topology) { [self] unreadable in
                 if let topic = unreadable.first {
@@ -271,6 +266,22 @@ final class MirrorCommand {
                         "default.replication.factor"),
                     now: context.loop.wallTime)
             }
+        }
+    }
+
+    /// Starts the topic of the schema registry. A rejection is only a warning, because the operator has not named that
+    /// topic, and the named topics have been started.
+    private func startSchemas() {
+        var implied = command
+        (implied.topics, implied.excludedTopics) = ([SchemaIDs.topic.text], [])
+        MirrorCommand(implied, manager, makeSource: makeSource).run { [self] outcome in
+            if ErrorCode(rawValue: outcome.code) == .none {
+                result.revision = outcome.revision
+                result.selectedTopics += outcome.selectedTopics
+            } else {
+                result.warnings.append("The source's schemas are not mirrored. \(outcome.message)")
+            }
+            finish()
         }
     }
 
@@ -340,9 +351,11 @@ final class MirrorCommand {
     private func changePhases(
         by action: ClusterMirrorAction, fenced: [Identifier: SourceTopicConfigs] = [:]
     ) {
+        let earlierWarnings = result.warnings
         submit { [self] () throws(MirrorError) in
             let planner = try planner()
             let topics = try planner.topics(selectedBy: command)
+            result.warnings = earlierWarnings + planner.warnings(of: action, for: topics)
             result.selectedTopics = topics.map(\.name)
             return try planner.change(topics, by: action, for: command, fenced: fenced)
         }

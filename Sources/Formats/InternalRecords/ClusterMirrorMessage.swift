@@ -107,6 +107,9 @@ extension MirroredTopicState: ClusterMirrorMessage {
 extension MirroredTopicState.PartitionCut {
     /// The end offset and the stable offset of a log whose records all stay in a failover.
     public static let unlimited: Int64 = 1 << 62
+
+    /// True if a failback has not found the shared records yet, so that the log still has only its own records.
+    public var keepsOwnRecords: Bool { endOffset == Self.unlimited }
 }
 
 extension ClusterMirrorResult {

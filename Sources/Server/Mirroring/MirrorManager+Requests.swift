@@ -121,7 +121,7 @@ extension MirrorManager {
             }
         }
         report.finishedOffsetsPartitions = offsetWriter.finishedPartitions(
-            for: topics.filter { $0.value.phase == .stopping }.map(\.key))
+            for: topics.filter { [.stopping, .logTruncation].contains($0.value.phase) }.map(\.key))
         service?.complete(&report, for: query)
         return report
     }

@@ -91,9 +91,11 @@ final class MirroredOffsetWriter {
             if let current {
                 let offset = current.offset.rawValue
                 if offset == wanted.offset, current.metadata == wanted.metadata { continue }
-                // A group that already consumes the mirror keeps its own progress, as far as the records remain.
-                let end = state.partitions[Int(wanted.index)].endOffset
-                if hasMembers, offset > wanted.offset, offset <= end { continue }
+                // A group that already consumes the mirror keeps its own progress, as far as the records remain. After
+                // a failback, an offset within the shared records belongs to the divergent history.
+                let cut = state.partitions[Int(wanted.index)]
+                let isOwnProgress = offset > max(wanted.offset, cut.sharedEndOffset)
+                if hasMembers, isOwnProgress, offset <= cut.endOffset { continue }
             }
             var entry = OffsetCommitEntry(
                 topic: topic.name, topicID: topic.id, partition: wanted.index)

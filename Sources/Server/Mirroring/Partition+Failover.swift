@@ -16,8 +16,12 @@ extension Partition {
     /// The failover first ends each open transaction. If the log has a producer ID that this cluster may have assigned
     /// to one of its own producers, a last marker resets the producer state. The batches of such a producer could
     /// otherwise be fenced, or be mistaken for duplicates.
+    ///
+    /// A cancelled failback appends no marker, because this cluster's own coordinators end the open transactions.
     var nextFailoverMarker: (producer: ProducerID, epoch: Int16, marker: EndTransactionMarker)? {
-        guard let mirror, let producers = log.producers else { return nil }
+        guard let mirror, !mirror.cut.keepsOwnRecords, let producers = log.producers else {
+            return nil
+        }
         if let open = producers.open.first, let entry = producers.entry(open.producerID) {
             let marker = EndTransactionMarker(
                 isCommit: mirror.cut.committedProducerIDs.contains(open.producerID.rawValue),

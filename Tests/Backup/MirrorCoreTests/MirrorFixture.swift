@@ -126,7 +126,8 @@ struct MirrorFixture {
 
     /// Returns the change that stores a cut of `orders-0` at `end`.
     func cut(
-        at end: Int64, groups: [Identifier: Offset] = [:], maxProducerID: Int64 = -1,
+        at end: Int64, logStart: Offset = .zero, groups: [Identifier: Offset] = [:],
+        maxProducerID: Int64 = -1,
         time: Timestamp = 1
     )
         throws -> ClusterMirrorChange?
@@ -136,6 +137,7 @@ struct MirrorFixture {
             ClusterMirrorReport.Partition(
                 logEndOffset: end, highWatermark: end, generation: 1, maxProducerID: maxProducerID))
         var attempt = CutAttempt([partition: progress])
+        attempt.logStarts = [partition: logStart]
         attempt.receive(sweep: [partition: Offset(end)])
         attempt.receive(settled: [])
         attempt.receive(sweep: [partition: Offset(end)])

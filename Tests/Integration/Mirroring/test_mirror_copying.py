@@ -216,15 +216,31 @@ class Copying(MirrorTestCase):
         self.assertIn("Group moved has members", mirror.tool("--stop", "--topics", "shared").stderr)
         self.assertEqual(committed(self.destination, "moved"), [3])
 
-    def test_schemas_keep_their_ids(self):
+    def test_a_failback_replaces_the_divergent_offsets_of_a_group_that_still_has_members(self):
+        self.source.create_topic("returning", 1)
+        write(self.source, "returning", "abc")
+        commit(self.source, ["stale"], "returning", [1])
+        mirror = self.mirror("returning")
+        self.until("the group offset", lambda: committed(self.destination, "stale") == [1])
+        mirror.tool("--stop", "--topics", "returning")
+        member = Consumer(client_settings(self.source, group_id="stale", enable_auto_commit=False))
+        self.addCleanup(member.close)
+        member.subscribe(["returning"])
+        self.until("the last record", lambda: (message := member.poll(0.1)) and message.offset() == 2)
+        member.commit(asynchronous=False)
+        self.start_mirror(self.destination, self.source, "returning").tool("--switch", "--topics", ".*")
+        self.assertEqual(committed(self.source, "stale"), [1])
+
+    def test_schemas_follow_the_topics_and_keep_their_ids(self):
         first, second, third = (record_schema("Order", name) for name in ("a", "b", "c"))
         with Registry(self.source) as registry:
             ids = [registry.register(subject, schema) for subject, schema in (("a", first), ("b", second))]
-        mirror = self.mirror("_schemas")
+        self.source.create_topic("typed", 1)
+        mirror = self.mirror("typed")
         self.until("the cut", lambda: mirror.cut("_schemas"))
         with Registry(self.destination, 2) as registry:
             self.assertIn('"b"', registry.ok("GET", f"/schemas/ids/{ids[1]}")["schema"])
-            mirror.tool("--stop", "--topics", "_schemas")
+            mirror.tool("--stop", "--topics", "typed")
             self.assertEqual(registry.register("a", first), ids[0])
             self.until("the writer", registry.is_writer)
             self.assertGreater(registry.register("c", third), ids[1])

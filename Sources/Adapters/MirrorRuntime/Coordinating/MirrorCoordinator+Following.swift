@@ -52,7 +52,8 @@ extension MirrorCoordinator {
         }.prefix(Self.newTopicsMax)
         let compared =
             isDue ? planner.mirror.topics.filter(\.state.phase.isCopying).map(\.name) : []
-        source.configs(of: compared.filter { topics[$0] != nil } + new) { [self] result in
+        inspect(compared.filter { topics[$0] != nil }, new: Array(new), in: topology) {
+            [self] result, unreadable in
             guard let found = result.value else { return then(result.map { _ in false }) }
             // A transaction may already have written to a new topic, so the next cut must wait for that topic.
             if let name = new.first(where: {
@@ -70,7 +71,10 @@ extension MirrorCoordinator {
             if let change = planner.follow(topics, configs: found.configs) {
                 changes.append((change, nil))
             }
-            for name in new {
+            for name in unreadable {
+                following.refusedTopics[name] = "The source denies READ on the topic."
+            }
+            for name in new where !unreadable.contains(name) {
                 if let change = discover(name, topics[name], found, planner) {
                     changes.append((change, name))
                 }
@@ -81,11 +85,23 @@ extension MirrorCoordinator {
                 // One broker with outdated metadata must not make a topic fail.
                 source.confirm(topology) { [self] result in
                     if let error = result.error { return then(.failure(error)) }
-                    submit(changes[...], at: planner.mirror.revision) {
-                        then(.success($0 != planner.mirror.revision))
+                    submit(changes[...], at: planner.mirror.revision) { revision in
+                        then(revision.map { $0 != planner.mirror.revision })
                     }
                 }
             }
+        }
+    }
+
+    /// Reads the configs of topics, and finds the new topics that the mirror may not read. Such a topic must not be
+    /// created, because it would stop the cuts.
+    private func inspect(
+        _ known: [Identifier], new: [Identifier], in topology: ClusterTopology,
+        then:
+            @escaping (Result<SourceCluster.TopicConfigResults, BackupError>, [Identifier]) -> Void
+    ) {
+        source.unreadableTopics(among: new, in: topology) { [self] unreadable in
+            source.configs(of: known + new) { then($0, unreadable) }
         }
     }
 
@@ -181,20 +197,21 @@ extension MirrorCoordinator {
     }
 
     /// Submits independent changes one after the other, so that a rejected change does not block the other changes.
-    /// `then` receives the mirror's last revision.
+    /// `then` receives the mirror's last revision. A retriable error ends the round, because a cut without a new topic
+    /// could contain a part of a transaction.
     private func submit(
         _ changes: ArraySlice<(change: ClusterMirrorChange, newTopic: Identifier?)>,
         at revision: Int64,
-        then: @escaping (Int64) -> Void
+        then: @escaping SourceCluster.Completion<Int64>
     ) {
-        guard var next = changes.first else { return then(revision) }
+        guard var next = changes.first else { return then(.success(revision)) }
         next.change.expectedRevision = revision
         submit(next.change) { [self, next] result in
             if result.error == nil { logPhases(of: next.change) }
             if let error = result.error {
                 guard error.code != .invalidUpdateVersion, error.code.retryPolicy == .fail else {
                     following.configChanges = [:]
-                    return then(revision)
+                    return then(.failure(BackupError(error.description)))
                 }
                 if let name = next.newTopic {
                     following.refusedTopics[name] = error.description

@@ -142,8 +142,7 @@ package struct PartitionCopy {
             let message =
                 "The source deleted the offsets \(position.rawValue) to \(start.rawValue - 1) before "
                 + "they were copied."
-            // Kafka Streams deletes the records of a repartition topic as soon as it has processed them.
-            let isExpected = partition.topic.text.hasSuffix("-repartition")
+            let isExpected = partition.topic.isRepartitionTopic
             guard rules.isInitialCopy || rules.isLogEmpty || isExpected else {
                 return failure = message
             }
@@ -248,4 +247,9 @@ package struct PartitionCopy {
         }
         milestone = milestone ?? (highWatermark, now)
     }
+}
+
+extension Identifier {
+    /// True for the name of a repartition topic, whose records Kafka Streams deletes as soon as it has processed them.
+    var isRepartitionTopic: Bool { text.hasSuffix("-repartition") }
 }

@@ -1,3 +1,4 @@
+internal import BackupCore
 internal import Bytes
 package import InternalRecords
 package import Metadata
@@ -16,7 +17,20 @@ extension MirrorPlanner {
         }
     }
 
-    /// Returns the source's topics that a command to start selects. Throws if the command names a missing topic.
+    /// Returns true if a command to start must also add the topic of the schema registry to the mirror. Records refer
+    /// to their schemas by ID, so they are unreadable without that topic.
+    package func impliesSchemas(_ command: ClusterMirrorCommand) throws(MirrorError) -> Bool {
+        let definition = mirror.definition
+        let lists = [
+            command.topics, command.excludedTopics, definition.includedTopics,
+            definition.excludedTopics,
+        ]
+        for list in lists where try NamePatterns(list).matches(SchemaIDs.topic) { return false }
+        return true
+    }
+
+    /// Returns the source's topics that a command to start selects. Throws if the command names a missing topic. The
+    /// topic of the schema registry may be missing, because the first registry creates it.
     package func topics(toStartFor command: ClusterMirrorCommand, among names: [Identifier])
         throws(MirrorError) -> [Identifier]
     {
@@ -25,7 +39,7 @@ extension MirrorPlanner {
         if let name = included.literals.sorted().first(where: { $0.text.hasPrefix("__") }) {
             throw MirrorError("Topic \(name) is internal, and cannot be mirrored.")
         }
-        if let name = included.literals.subtracting(names).sorted().first {
+        if let name = included.literals.subtracting(names + [SchemaIDs.topic]).sorted().first {
             throw MirrorError("The source has no topic \(name), or denies DESCRIBE on that topic.")
         }
         return names.filter {
@@ -57,7 +71,8 @@ extension MirrorPlanner {
             if let existing {
                 changes.append(try adopt(existing, state, as: candidate, progress, now: now))
             } else {
-                changes.append(create(candidate, defaultReplicationFactor, now: now))
+                let state = initialState(of: candidate, now: now)
+                changes.append(create(candidate, state, defaultReplicationFactor))
             }
         }
         var definition = mirror.definition
@@ -74,11 +89,16 @@ extension MirrorPlanner {
     }
 
     /// Returns the change that creates a topic which the mirror's patterns select and the destination lacks.
+    ///
+    /// The topic was empty at the newest cut, so it is part of that cut, and no later cut may omit it. A running
+    /// application may already have written to the topic in a transaction.
     package func discover(_ candidate: Candidate, defaultReplicationFactor: Int, now: Timestamp)
         throws(MirrorError) -> ClusterMirrorChange
     {
         try checkCycle(candidate)
-        return change([create(candidate, defaultReplicationFactor, now: now)])
+        var state = initialState(of: candidate, now: now)
+        state.isInCut = mirror.topics.contains(where: \.state.isInCut)
+        return change([create(candidate, state, defaultReplicationFactor)])
     }
 
     private func upstreamClusters(of candidate: Candidate) -> [String] {
@@ -104,9 +124,9 @@ extension MirrorPlanner {
         return state
     }
 
-    private func create(_ candidate: Candidate, _ defaultReplicationFactor: Int, now: Timestamp)
-        -> TopicChange
-    {
+    private func create(
+        _ candidate: Candidate, _ state: MirroredTopicState, _ defaultReplicationFactor: Int
+    ) -> TopicChange {
         let factor =
             settings.replicationFactor
             ?? min(
@@ -114,7 +134,7 @@ extension MirrorPlanner {
                 image.allBrokers.count)
         return TopicChange(
             name: candidate.name, replicationFactor: Int16(clamping: factor),
-            state: initialState(of: candidate, now: now).encoded(),
+            state: state.encoded(),
             minLeaderEpoch: Self.leaderEpoch(above: candidate.topic),
             configs: configChanges(of: candidate.name, to: candidate.configs).changes)
     }
@@ -140,7 +160,9 @@ extension MirrorPlanner {
             let unlimited = MirroredTopicState.PartitionCut.unlimited
             (state.phase, state.cutTimeMs) = (.logAlignment, max(origin.cutTimeMs, 0))
             for index in state.partitions.indices {
-                let shared = index < origin.partitions.count ? origin.partitions[index] : .init()
+                // Kafka Streams may have deleted records of a repartition topic that the source has not processed yet.
+                let isShared = index < origin.partitions.count && !name.isRepartitionTopic
+                let shared = isShared ? origin.partitions[index] : .init()
                 state.partitions[index] = .init(
                     endOffset: unlimited, stableOffset: unlimited,
                     committedProducerIDs: shared.committedProducerIDs,
@@ -186,7 +208,44 @@ extension MirrorPlanner {
             throw MirrorError(
                 "Mirror \(mirror.name) has \(subject). List its topics with --describe.")
         }
-        return selected
+        // A mirror that has only the schemas left would keep this cluster's registry read-only.
+        guard command.actionCode == ClusterMirrorAction.stop.rawValue,
+            let schemas = schemas(remainingAfter: selected)
+        else { return selected }
+        return selected + [schemas]
+    }
+
+    /// Returns the topic of the schema registry if it is the only topic that stays mirrored after `detached`.
+    private func schemas(remainingAfter detached: [MirroredTopic]) -> MirroredTopic? {
+        let ids = Set(detached.map(\.id))
+        let remaining = mirror.topics.filter { !$0.state.phase.isDetached && !ids.contains($0.id) }
+        return remaining.map(\.name) == [SchemaIDs.topic] ? remaining.first : nil
+    }
+
+    /// Returns the warnings of a command that stops or switches `topics`.
+    package func warnings(of action: ClusterMirrorAction, for topics: [MirroredTopic]) -> [String] {
+        if action == .stop { return [differingCuts(of: topics)].compactMap { $0 } }
+        guard action == .switchOver, let schemas = schemas(remainingAfter: topics) else {
+            return []
+        }
+        return [
+            "Topic \(schemas.name) still follows the source, so a schema registry of this cluster accepts no "
+                + "new schemas. Switch that topic too when the source's registry is no longer needed."
+        ]
+    }
+
+    /// Returns a warning if a failover of `topics` would not end all of these topics at the same cut.
+    func differingCuts(of topics: [MirroredTopic]) -> String? {
+        let mirrored = topics.filter { !$0.state.phase.isDetached }
+        let times = mirrored.map(\.state).map {
+            $0.hasCut || $0.isInCut ? mirror.cutTime(of: $0) : .none
+        }
+        let behind = zip(mirrored, times).filter { [newest = times.max()] in $1 != newest }
+        guard let first = behind.first?.0 else { return nil }
+        let others = behind.count > 1 ? " and \(behind.count - 1) other topic(s)" : ""
+        return
+            "The newest cut omits topic \(first.name) (\(first.state.phase.name))\(others). After a "
+            + "failover, a transaction that spans an omitted topic and another topic can be incomplete."
     }
 
     /// Returns the change for a command that pauses, resumes, switches or stops `topics`.
@@ -234,9 +293,7 @@ extension MirrorPlanner {
         -> MirrorPhase?
     {
         let phase = state.phase
-        let isUnaligned = state.partitions.contains {
-            $0.endOffset == MirroredTopicState.PartitionCut.unlimited
-        }
+        let isUnaligned = state.partitions.contains(where: \.keepsOwnRecords)
         switch action {
         case .pause: return [.mirroring, .paused].contains(phase) ? .paused : nil
         case .resume where phase == .logAlignment || phase == .logTruncation: return phase

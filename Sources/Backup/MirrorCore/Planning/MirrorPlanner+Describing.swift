@@ -56,6 +56,10 @@ extension MirrorPlanner {
                 "The mirror cannot read __consumer_offsets, so group offsets can be older than the cut, "
                     + "and a failover is at-least-once. Grant READ on that topic in the source.")
         }
+        if let warning = differingCuts(of: mirror.topics) {
+            result.isExactlyOnce = false
+            warnings.append(warning)
+        }
         for (topic, described) in zip(mirror.topics, result.topics) {
             if listsFailures || topic.state.phase != .failed {
                 problems += self.problems(of: topic, described, now: now)
@@ -118,9 +122,7 @@ extension MirrorPlanner {
             let leader = image.partition(PartitionKey(topic.id, Int32(index)))?.leader
             var partition = ClusterMirrorResult.Partition(
                 index: Int32(index), leaderID: (leader ?? .none).rawValue)
-            if cut.endOffset != MirroredTopicState.PartitionCut.unlimited {
-                partition.cutOffset = cut.endOffset
-            }
+            if !cut.keepsOwnRecords { partition.cutOffset = cut.endOffset }
             if let report = progress[topic.id, index] {
                 (partition.sourceOffset, partition.lagMs) = (report.sourceEndOffset, report.lagMs)
                 (partition.destinationOffset, partition.problem) = (

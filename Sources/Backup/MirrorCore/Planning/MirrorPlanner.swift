@@ -87,7 +87,7 @@ package struct MirrorPlanner {
                 topic.state.partitions[index].stableOffset = 0
             }
             return change(topic, to: .logTruncation)
-        case .logTruncation where reports.allSatisfy(\.isAligned):
+        case .logTruncation where reports.allSatisfy(\.isAligned) && areAllOffsetsLowered(progress):
             return change(topic, to: .mirroring)
         case .stopping
         where reports.allSatisfy(\.isAligned) && unfinishedGroups(of: topic, progress).isEmpty:
@@ -106,13 +106,23 @@ package struct MirrorPlanner {
         guard let count = image.topic(named: TopicSelection.offsetsTopic)?.partitionCount else {
             return groups
         }
-        // A broker with an earlier revision may not know that the topic is stopping.
-        let finished = Set(
-            progress.reports.filter { $0.revision >= mirror.revision }
-                .flatMap(\.finishedOffsetsPartitions))
+        let finished = finishedOffsetsPartitions(progress)
         return groups.filter {
             !finished.contains(CoordinatorPartitioner.partition(of: $0, among: count))
         }
+    }
+
+    /// Returns true if all group coordinators have moved back the offsets that point into removed records.
+    private func areAllOffsetsLowered(_ progress: MirrorProgress) -> Bool {
+        let count = image.topic(named: TopicSelection.offsetsTopic)?.partitionCount ?? 0
+        return finishedOffsetsPartitions(progress).isSuperset(of: 0..<Int32(count))
+    }
+
+    private func finishedOffsetsPartitions(_ progress: MirrorProgress) -> Set<Int32> {
+        // A broker with an earlier revision may not know the topic's phase.
+        Set(
+            progress.reports.filter { $0.revision >= mirror.revision }
+                .flatMap(\.finishedOffsetsPartitions))
     }
 
     /// Makes a topic writable, and records where its records stop being the source's records.
@@ -120,16 +130,23 @@ package struct MirrorPlanner {
         -> TopicChange
     {
         var (topic, failure) = (topic, "")
+        // A cancelled failback is not a failover. The topic lacks the source's newer records, so the failback may be
+        // started again, and the source must not fail back from this topic.
+        if topic.state.partitions.contains(where: \.keepsOwnRecords) {
+            topic.state.failoverEpoch = -1
+        }
         for (index, report) in reports.enumerated() {
             var cut = topic.state.partitions[index]
             let end = report.sharedEndOffset
-            guard end >= 0, end < cut.endOffset else { continue }
-            if cut.endOffset != MirroredTopicState.PartitionCut.unlimited {
+            guard end >= 0 else { continue }
+            if end < cut.endOffset, !cut.keepsOwnRecords {
                 failure =
                     "Partition \(index) ended at offset \(end), before the cut at offset "
                     + "\(cut.endOffset). Transactions with records in that range are incomplete."
             }
-            (cut.endOffset, cut.stableOffset) = (end, min(cut.stableOffset, end))
+            // The log ends after the cut if the cut lies inside a batch.
+            cut.stableOffset = cut.stableOffset < cut.endOffset ? min(cut.stableOffset, end) : end
+            cut.endOffset = end
             cut.logStartOffset = min(cut.logStartOffset, end)
             topic.state.partitions[index] = cut
         }
@@ -301,6 +318,7 @@ package struct MirrorPlanner {
                     new.endOffset >= old.endOffset
                 else { return nil }
                 new.logStartOffset = max(new.logStartOffset, old.logStartOffset)
+                new.sharedEndOffset = old.sharedEndOffset
                 state.partitions[index] = new
             }
             (state.hasCut, state.isInCut) = (true, true)
@@ -340,7 +358,9 @@ package struct CutOffsets {
         (self.values, self.isExact) = (values, isExact)
     }
 
-    /// Returns the offsets of the selected groups for each topic of the cut. No offset exceeds the end of the cut.
+    /// Returns the offsets of the selected groups for each topic of the cut. Each offset lies within the cut. An
+    /// application may have deleted records after a commit that is too new for the cut, and an offset below these
+    /// records would make the group reset its position.
     func byTopic(in cut: CutAttempt.Cut, settings: MirrorSettings) -> [Identifier:
         MirroredGroupOffsets]
     {
@@ -351,10 +371,11 @@ package struct CutOffsets {
                 selected = (key.group, settings.selects(group: key.group))
             }
             guard selected?.isSelected == true, let value = values[key],
-                let end = cut.partitions[key.partition]?.endOffset
+                let log = cut.partitions[key.partition]
             else { continue }
             let entry = MirroredGroupOffsets.Partition(
-                index: key.partition.partition, offset: min(value.offset.rawValue, end),
+                index: key.partition.partition,
+                offset: min(max(value.offset.rawValue, log.logStartOffset), log.endOffset),
                 metadata: value.metadata.truncated(toBytes: Int(Int16.max)))
             topics[key.partition.topic, default: .init()].add(entry, to: key.group)
         }

@@ -29,8 +29,7 @@ extension Partition {
             $0.isr.contains(context.nodeID) || $0.eligibleLeaderReplicas.contains(context.nodeID)
         }
         let keepsPrefix = !isUnexamined || isElectable != false
-        let target = truncationTarget(
-            removingFrom: keepsPrefix ? max(point, log.logStartOffset) : log.logStartOffset)
+        let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)
         let impact = impact(ofTruncatingTo: target, leader: follower.leader)
         try setAside(Removal(reason: .truncation, impact: impact, offset: target)) {
             [self] destination throws(LogError) in

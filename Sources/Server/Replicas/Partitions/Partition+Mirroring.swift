@@ -4,6 +4,7 @@ internal import LogManager
 package import LogStorage
 package import Model
 internal import Ports
+internal import Records
 internal import Replication
 internal import ServerCore
 internal import Telemetry
@@ -28,6 +29,14 @@ extension Partition {
     /// True if the log has only the source's leader epochs. A leader then does not add its own epoch to the log.
     var keepsSourceEpochs: Bool { mirror.map { !$0.topic.phase.isDetached } ?? false }
 
+    /// Returns true if a leader epoch without records must be removed, because it would reject the source's lower
+    /// epochs. A follower whose records have all been deleted keeps its epoch. Only that epoch can reveal that the
+    /// follower has missed a failback.
+    func mustDropEmptyEpoch(asLeader isLeader: Bool) -> Bool {
+        let isPurged = log.logStartOffset > .zero && log.logStartOffset == log.logEndOffset
+        return keepsSourceEpochs && (isLeader || !isPurged)
+    }
+
     /// True if the log has not reached the leader epoch of its topic's failover. The log may then still have records
     /// that the failover removes.
     private var precedesFailover: Bool {
@@ -42,7 +51,7 @@ extension Partition {
         return min(stable, max(Offset(mirror.cut.stableOffset), log.earliestOffset))
     }
 
-    /// True if the replica must remove the records beyond the mirror's cut before it can lead.
+    /// True if the replica must compare its log with the mirror's cut before it can lead.
     package var hasRecordsBeyondCut: Bool {
         guard let mirror, log.logEndOffset.rawValue > mirror.cut.endOffset else { return false }
         return mirror.topic.phase == .logTruncation
@@ -68,7 +77,7 @@ extension Partition {
 
     /// Returns the result of a write to a mirrored topic, or nil if the write may proceed.
     func mirrorOutcome(of part: PartitionProduceRequest) -> AppendOutcome? {
-        guard let topic = mirror?.topic, topic.phase != .stopped else { return nil }
+        guard let mirror, case let topic = mirror.topic, topic.phase != .stopped else { return nil }
         guard part.end != nil else {
             let message =
                 "Topic \(name.topic) is a read-only copy in mirror \(topic.mirrorName). Write to the "
@@ -76,8 +85,9 @@ extension Partition {
             return .rejected(.failure(.policyViolation, message))
         }
         // The transactions of this cluster's coordinators have no records in a mirrored log, so their markers are
-        // dropped. During a failover the coordinator retries, because another replica may already accept records.
-        return topic.phase == .stopping
+        // dropped. During a failover the coordinator retries, because another replica may already accept records. The
+        // coordinator also retries until a failback has replaced the log's own records, because it can be cancelled.
+        return topic.phase == .stopping || mirror.cut.keepsOwnRecords
             ? .rejected(.failure(.notLeaderOrFollower))
             : .appended(ProducePartitionResult(), requiredOffset: .zero)
     }
@@ -111,11 +121,32 @@ extension Partition {
         }
     }
 
-    /// Returns the offset to which a mirrored log is truncated if its records from `offset` on must be removed. The
-    /// whole log is removed if compaction has passed `offset`, because a removed record may have replaced an earlier
-    /// record.
+    /// Returns the offset to which the log is truncated if its records from `offset` on must be removed.
+    ///
+    /// A failback also undoes the compaction and the deletions that the divergent records have caused. The whole log is
+    /// removed if compaction has passed `offset`, because a removed record may have replaced an earlier record. The log
+    /// start offset decreases if it is above `offset`, because the source has other records at these offsets.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
-        mirror != nil && log.cleanedUpTo > offset ? min(offset, log.logStartOffset) : offset
+        guard let mirror else { return max(offset, log.logStartOffset) }
+        // In the other phases, an offset gap beyond `offset` was copied from the source, and affects no earlier record.
+        let isCompacted =
+            log.cleanedUpTo > offset
+            || mirror.topic.phase == .logTruncation && log.isCompacted(from: offset)
+        if isCompacted { return min(offset, log.logStartOffset) }
+        return isMirrored || precedesFailover ? offset : max(offset, log.logStartOffset)
+    }
+
+    /// Returns the end of the batch that contains the last offset of the cut. A cut ends inside a batch if a
+    /// transaction has committed a group offset there, and a log can end only after a whole batch.
+    private func endOfLastBatch(below cutEnd: Offset) throws(LogError) -> Offset {
+        guard cutEnd > log.logStartOffset else { return cutEnd }
+        var batches = try log.read(
+            from: cutEnd - 1, upTo: log.logEndOffset, maxBytes: 1, minOneBatch: true
+        ).batches
+        guard let header = try batches.next()?.header, header.baseOffset < cutEnd else {
+            return cutEnd
+        }
+        return header.nextOffset
     }
 
     /// Takes the next step of an elected replica that has not become the leader because of the mirror's cut: sets the
@@ -125,9 +156,16 @@ extension Partition {
             !isSettingAside, !isSwappingLog, let mirror
         else { return }
         guard hasRecordsBeyondCut else { return becomeLeader(assigned, isFromResponse: false) }
-        let target = truncationTarget(removingFrom: Offset(mirror.cut.endOffset))
-        let removal = Removal(reason: .truncation, impact: .committed, offset: target)
         do throws(LogError) {
+            var end = Offset(mirror.cut.endOffset)
+            if mirror.topic.phase == .stopping { end = try endOfLastBatch(below: end) }
+            guard end < log.logEndOffset else {
+                // The failover epoch marks the log as truncated.
+                try log.beginEpoch(assigned.leaderEpoch)
+                return becomeLeader(assigned, isFromResponse: false)
+            }
+            let target = truncationTarget(removingFrom: end)
+            let removal = Removal(reason: .truncation, impact: .committed, offset: target)
             try setAside(removal) { [self] destination throws(LogError) in
                 try log.truncate(
                     to: target, now: context.loop.wallTime, movingSegmentsTo: destination)

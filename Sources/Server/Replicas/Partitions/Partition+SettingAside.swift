@@ -182,8 +182,9 @@ extension Partition {
             let isOnlyReplica = state.replicas == [context.nodeID]
             try log.setHasOtherReplicas(!isOnlyReplica)
             if directory.journal != nil { try log.setJournalDirectory(directory.id) }
-            // An epoch of this cluster that has no records would reject the source's lower epochs.
-            if keepsSourceEpochs { try log.truncate(to: log.logEndOffset, now: .none) }
+            if mustDropEmptyEpoch(asLeader: state.leader == context.nodeID) {
+                try log.truncate(to: log.logEndOffset, now: .none)
+            }
             if isOnlyReplica, try log.repairLeaderEpochs(above: state.leaderEpoch) {
                 context.node.log.warn(
                     "batchHeaderRepaired", ["partition": name, "field": "leaderEpoch"])

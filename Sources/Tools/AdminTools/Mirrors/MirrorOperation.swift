@@ -66,7 +66,8 @@ struct MirrorOperation {
             MirrorOutput.print(mirrors, isDetailed: true, isJSON: true, to: output)
         } else if command.isDryRun {
             for line in MirrorOutput.failover(of: preview) { output.line(line) }
-            for message in preview.problems + preview.warnings {
+            for message in preview.problems + preview.warnings
+            where !result.warnings.contains(message) {
                 output.error("Warning: \(message)")
             }
             output.line("This was a dry run. Nothing has changed.")

@@ -1,0 +1,122 @@
+import BackupCore
+import Controller
+import InternalRecords
+import Metadata
+import MirrorCore
+import Model
+import TestSupport
+import Testing
+
+/// Tests of the planner's decisions that keep a failover and a failback consistent.
+struct MirrorFailoverTests {
+    private func withCut() throws -> MirrorFixture {
+        var fixture = try MirrorFixture()
+        try fixture.start()
+        try fixture.submit(fixture.cut(at: 10))
+        return fixture
+    }
+
+    private func candidate(_ name: Identifier) throws -> MirrorPlanner.Candidate {
+        .init(name, try #require(MirrorFixture.source()["orders"]), SourceTopicConfigs())
+    }
+
+    private func start(_ name: Identifier, in fixture: inout MirrorFixture) throws {
+        try fixture.submit(
+            fixture.planner().start(
+                [candidate(name)], for: ClusterMirrorCommand(topics: [name.text]),
+                progress: fixture.progress(.init()), defaultReplicationFactor: 1, now: 0))
+    }
+
+    /// Returns a fixture whose topic `orders` has begun a failback, and the source's proof of the shared records.
+    private func failingBack() throws -> (MirrorFixture, SourceTopicConfigs) {
+        var fixture = try MirrorFixture()
+        let topics = ["orders", TopicSelection.offsetsTopic].map {
+            NewTopic(name: $0, partitions: 1)
+        }
+        let creation = fixture.controller.createTopics(topics, validateOnly: false)
+        try fixture.apply(creation)
+        var origin = SourceTopicConfigs()
+        origin.mirrorState = MirroredTopicState(
+            phaseCode: MirrorPhase.stopped.rawValue, sourceClusterID: "destination",
+            sourceTopicID: fixture.image.topicID(named: "orders")?.uuid ?? .zero,
+            failoverEpoch: 1_100, partitions: [.init(endOffset: 40)])
+        try fixture.start(origin, existingEnd: 50)
+        return (fixture, origin)
+    }
+
+    @Test func `a failover at a cut inside a batch records the end of that batch`() throws {
+        var fixture = try withCut()
+        try fixture.run(.stop)
+        try fixture.submit(
+            fixture.planner().advance(fixture.progress(.init(sharedEndOffset: 13, isAligned: true)))
+        )
+        let state = try fixture.topic().state
+        #expect(
+            state.partitions == [.init(endOffset: 13, stableOffset: 13)] && state.failure.isEmpty)
+    }
+
+    @Test func `a group offset below the log start offset moves to that offset`() throws {
+        var fixture = try MirrorFixture()
+        try fixture.start()
+        try fixture.submit(fixture.cut(at: 10, logStart: 6, groups: ["queue": 4]))
+        let groups = try fixture.image.mirroredGroupOffsets(of: fixture.topic().id).groups
+        #expect(groups.flatMap(\.partitions).map(\.offset) == [6])
+    }
+
+    @Test func `no cut may omit a topic that the source has created since the last cut`() throws {
+        var fixture = try withCut()
+        try fixture.submit(
+            fixture.planner().discover(candidate("new"), defaultReplicationFactor: 1, now: 5))
+        let planner = try fixture.planner()
+        #expect(try fixture.cut(at: 20) == nil)
+        #expect(planner.warnings(of: .stop, for: planner.mirror.topics).isEmpty)
+    }
+
+    @Test func `a failover of topics with different cuts is not reported as exactly-once`() throws {
+        var fixture = try withCut()
+        try start("backlog", in: &fixture)
+        let planner = try fixture.planner()
+        let warnings = planner.warnings(of: .stop, for: planner.mirror.topics)
+        #expect(warnings.first?.contains("omits topic backlog") == true)
+        #expect(!planner.describe(fixture.progress(.init()), localTime: 1).isExactlyOnce)
+        #expect(try planner.warnings(of: .stop, for: [fixture.topic()]).isEmpty)
+    }
+
+    @Test func `the schemas start with the first topic and fail over with the last topic`() throws {
+        var fixture = try withCut()
+        let implied = try [[], ["_.*"]].map {
+            try fixture.planner().impliesSchemas(.init(topics: ["orders"], excludedTopics: $0))
+        }
+        #expect(implied == [true, false])
+        try start(SchemaIDs.topic, in: &fixture)
+        let selected = try [ClusterMirrorAction.stop, .switchOver].map {
+            try fixture.planner().topics(
+                selectedBy: .init(actionCode: $0.rawValue, topics: ["orders"])
+            ).count
+        }
+        #expect(selected == [2, 1])
+    }
+
+    @Test func `a failback that was cancelled before it removed records can start again`() throws {
+        var (fixture, origin) = try failingBack()
+        try fixture.run(.stop)
+        try fixture.submit(
+            fixture.planner().advance(fixture.progress(.init(sharedEndOffset: 50, isAligned: true)))
+        )
+        try fixture.start(origin, existingEnd: 60)
+        #expect(try fixture.topic().state.phase == .logAlignment)
+    }
+
+    @Test func `a failback waits for the group coordinators, and its cuts keep the shared end`()
+        throws
+    {
+        var (fixture, _) = try failingBack()
+        try fixture.submit(fixture.planner().advance(fixture.progress(.init(sharedEndOffset: 40))))
+        let aligned = ClusterMirrorReport.Partition(isAligned: true)
+        #expect(try fixture.planner().advance(fixture.progress(aligned)) == nil)
+        try fixture.submit(
+            fixture.planner().advance(fixture.progress(aligned, finishedOffsets: [0])))
+        try fixture.submit(fixture.cut(at: 70))
+        #expect(try fixture.topic().state.partitions[0].sharedEndOffset == 40)
+    }
+}
