@@ -144,6 +144,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module(
             "Simulation", uses: "InvariantChecking", "MirrorRuntime", "QuorumRecovery",
             "RemoteLogClient"),
+        module("MirrorSimulation", uses: "Simulation"),
     ],
     "Sources/Streams": [
         module("StreamsCore", uses: "Serialization"),
@@ -214,7 +215,8 @@ let sources: KeyValuePairs<String, [Target]> = [
         )
         .linking(symbolFlags()),
         executable(
-            "simulate", uses: "ConnectCore", "MartletStreamsSimulation", "Platform", "RegistryCore"
+            "simulate", uses: "ConnectCore", "MartletStreamsSimulation", "MirrorSimulation",
+            "Platform", "RegistryCore"
         )
         .excluding("simulate.md").linking(nonAtomicReferenceCounting()),
     ],

@@ -245,6 +245,6 @@ enum ModuleLayers {
     /// and the simulator runs on one thread.
     static let uncheckedSendableModules = unsafeModules.union([
         "Ports", "SimulatedIO", "InvariantChecking", "Simulation", "MartletStreamsSimulation",
-        "simulate/Registry", "simulate/Connect", "simulate/Hosts",
+        "MirrorSimulation", "simulate/Registry", "simulate/Connect", "simulate/Hosts",
     ])
 }

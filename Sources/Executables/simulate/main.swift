@@ -3,6 +3,7 @@
 
 internal import Bytes
 internal import MartletStreamsSimulation
+internal import MirrorSimulation
 internal import Platform
 internal import Simulation
 
@@ -28,6 +29,15 @@ let scenarios:
             { seed in
                 let run = ConnectPipelineScenario(seed: seed)
                 return (run.violation, run.log)
+            }
+        ),
+        (
+            "--mirror", "run two clusters that fail over to each other instead",
+            { seed in
+                let run = FailoverScenario(seed: seed)
+                return (
+                    run.violation, run.log(isComplete: CommandLine.arguments.contains("--timeline"))
+                )
             }
         ),
         (

@@ -35,6 +35,10 @@ public final class InvariantChecker {
     private let partitions: PartitionInvariants
     private let leases: LeaseInvariants
     private let setAside: SetAsideInvariants
+    /// The topics to which the replication invariants do not apply.
+    private var uncheckedTopics: Set<Identifier> = []
+    /// The log end offset of the most recently observed leader of each partition of these topics.
+    package private(set) var uncheckedLogEnds: [TopicPartition: Offset] = [:]
     /// The observer of share group traffic, or nil if the run has no share group.
     private var shareObserver: ShareTrafficObserver?
     /// Called when an invariant is violated.
@@ -95,6 +99,15 @@ public final class InvariantChecker {
 
     /// Ignores all other invariants from now on, because the next fault loses committed changes.
     package func checkOnly(_ rules: Set<Invariant>) { violationLog.checkedRules = rules }
+
+    /// Ends the replication checks of a topic that a cluster mirror is about to manage. A failover and a failback remove
+    /// committed records.
+    package func stopChecking(topic: Identifier) {
+        uncheckedTopics.insert(topic)
+        for track in partitions.partitionStates.values where track.name.topic == topic {
+            track.isVolatile = true
+        }
+    }
 
     /// The metadata that results from all committed records.
     package var committedMetadata: MetadataImage { metadata.referenceImage }
@@ -254,6 +267,10 @@ public final class InvariantChecker {
     }
 
     public func observe(_ status: LocalReplicaStatus, of incarnation: Incarnation) {
+        guard uncheckedTopics.isEmpty || !uncheckedTopics.contains(status.partition.topic) else {
+            if status.isLeader { uncheckedLogEnds[status.partition] = status.logEndOffset }
+            return
+        }
         partitions.observe(status, of: incarnation) { epoch in
             metadata.state(of: status.key, at: epoch)
         }

@@ -6,6 +6,7 @@ internal import TextFormats
 /// A complete cluster on one thread: nodes, disks, network and clients. The seed determines its entire history.
 public final class SimulatedCluster {
     static let clusterID = "c2ltdWxhdGVkLWNsdXN0ZQ"
+    private static let secondClusterID = "c2Vjb25kLWNsdXN0ZXItMg"
 
     public let seed: UInt64
     public let time: VirtualTime
@@ -30,15 +31,20 @@ public final class SimulatedCluster {
     }
 
     /// Creates a cluster whose nodes are formatted but not started.
-    public init(seed: UInt64, _ plan: ClusterSpec) {
+    public convenience init(seed: UInt64, _ plan: ClusterSpec) {
+        self.init(seed: seed, plan, beside: nil)
+    }
+
+    /// - Parameter neighbor: A cluster with other node IDs, whose time, network and timeline the new cluster shares.
+    init(seed: UInt64, _ plan: ClusterSpec, beside neighbor: SimulatedCluster?) {
         self.seed = seed
         self.plan = plan
         var random = PRNG(seed: seed)
-        let time = VirtualTime(seed: random.next())
+        let time = neighbor?.time ?? VirtualTime(seed: random.next())
         self.time = time
-        let network = SimulatedNetwork(time: time)
+        let network = neighbor?.network ?? SimulatedNetwork(time: time)
         self.network = network
-        let timeline = Timeline(time)
+        let timeline = neighbor?.timeline ?? Timeline(time)
         self.timeline = timeline
         let checker = InvariantChecker(timeline)
         self.checker = checker
@@ -53,7 +59,13 @@ public final class SimulatedCluster {
         self.random = random
         let voters =
             plan.hasDynamicQuorum ? nodes.filter(\.role.isController).map(\.asVoter) : []
-        for node in nodes { node.format(clusterID: Self.clusterID, voters: voters) }
+        let clusterID = neighbor == nil ? Self.clusterID : Self.secondClusterID
+        for node in nodes { node.format(clusterID: clusterID, voters: voters) }
+        if let neighbor {
+            network.observer = ClusterObservers([neighbor, self])
+            // The client hosts of the two clusters must have different addresses.
+            clientCount = 10_000
+        }
     }
 
     /// The journal sizes that the seeds use in turn, unless the plan sets a size. The rings are small, so that they
@@ -83,7 +95,7 @@ public final class SimulatedCluster {
 
     public func start() { for node in nodes { node.start() } }
 
-    public subscript(id: Int) -> SimulatedNode { nodes[id - 1] }
+    public subscript(id: Int) -> SimulatedNode { nodes[id - Int(nodes[0].id.rawValue)] }
 
     public var controller: SimulatedNode? { nodes.first { $0.isRunning && $0.isController } }
 

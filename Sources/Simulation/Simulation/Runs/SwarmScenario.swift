@@ -199,7 +199,7 @@ final class SwarmScenario {
 
 extension ClusterSpec {
     /// Creates the smallest cluster that has the selected features and tolerates the selected faults.
-    fileprivate init(for selection: SwarmSelection, seed: UInt64) {
+    init(for selection: SwarmSelection, seed: UInt64) {
         var random = PRNG(seed: ~seed)
         let recoversQuorum =
             selection.has(.quorumRecovery) || selection.has(.outdatedQuorumRecovery)

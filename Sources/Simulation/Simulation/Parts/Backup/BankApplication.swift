@@ -1,45 +1,50 @@
 internal import Bytes
 internal import ClientRuntime
-internal import Model
+package import Model
 internal import Ports
 internal import Records
 internal import SimulatedIO
 
-/// The workload of `BackupWorkload`. Tellers move money between accounts in transactions, and an exactly-once auditor
-/// copies the committed entries to another topic.
-final class BankApplication: @unchecked Sendable {
+/// The workload of backups and mirrors. Tellers move money between accounts in transactions, and an exactly-once
+/// auditor copies the committed entries to another topic.
+package final class BankApplication: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
     /// Each partition is an account. A record's key is the transfer's name, and its value is the amount.
-    static let ledger: Identifier = "ledger"
+    package static let ledger: Identifier = "ledger"
     /// More accounts, in a topic that is created while the backup runs.
     static let lateLedger: Identifier = "ledger-late"
     /// A compacted topic with the name of each teller's last transfer.
-    static let lastTransfers: Identifier = "last-transfers"
+    package static let lastTransfers: Identifier = "last-transfers"
     /// One record `partition:offset` for each committed record of `ledger`.
-    static let audit: Identifier = "audit"
+    package static let audit: Identifier = "audit"
     static let topics = [ledger, lateLedger, lastTransfers, audit]
-    static let auditGroup: Identifier = "auditor"
-    static let partitionCount: Int32 = 3
+    package static let auditGroup: Identifier = "auditor"
+    package static let partitionCount: Int32 = 3
     private static let tellerCount = 3
 
     /// The transfers whose commit was acknowledged.
-    var acknowledged: Set<String> = []
-    var accounts = (0..<partitionCount).map { TopicPartition(ledger, $0) }
+    package var acknowledged: Set<String> = []
+    package var accounts = (0..<partitionCount).map { TopicPartition(ledger, $0) }
+    /// The transfers that a teller has decided to abort.
+    package private(set) var aborted: Set<String> = []
+    /// The number of the latest transfer, which is part of the transfer's name.
+    package var transferCount = 0
+    /// If true, the auditor processes only a few records in each transaction, so it commits offsets inside batches.
+    package var auditsSlowly = false
     var isStopped = false
     private let cluster: SimulatedCluster
     private var hosts: [SimulatedClientHost] = []
-    private var transferCount = 0
 
     /// The longest pause of a teller, in milliseconds.
     private let pauseMax: Int
 
-    init(in cluster: SimulatedCluster, pauseMax: Int) {
+    package init(in cluster: SimulatedCluster, pauseMax: Int) {
         self.cluster = cluster
         self.pauseMax = pauseMax
     }
 
-    func start() {
+    package func start() {
         for teller in 0..<Self.tellerCount {
             let host = addHost()
             host.runtime.loop.post { [self] in startTeller("teller-\(teller)", on: host) }
@@ -49,7 +54,7 @@ final class BankApplication: @unchecked Sendable {
     }
 
     /// Ends the processes of the tellers and of the auditor.
-    func kill() {
+    package func kill() {
         for host in hosts { host.losePower() }
         hosts = []
     }
@@ -113,6 +118,7 @@ final class BankApplication: @unchecked Sendable {
                 producer.send([entry(amount), last]) { [self] error in
                     guard error == nil else { return then(error) }
                     guard cluster.randomInt(0...5) > 0 else {
+                        aborted.insert(name)
                         return producer.perform(.abort, then: then)
                     }
                     producer.perform(.commit) { [self] error in
@@ -154,7 +160,7 @@ final class BankApplication: @unchecked Sendable {
         from consumer: LoopConsumer, to producer: LoopProducer, onFailure: @escaping () -> Void
     ) {
         guard !isStopped else { return consumer.close() }
-        consumer.poll(timeout: .seconds(1)) { [self] result in
+        consumer.poll(atMost: auditsSlowly ? 4 : 1 << 20, timeout: .seconds(1)) { [self] result in
             var records: [ProducerRecord] = []
             var offsets: [TopicPartition: CommittedOffset] = [:]
             do throws(ClientError) {
@@ -176,8 +182,9 @@ final class BankApplication: @unchecked Sendable {
             let group = ConsumerGroupMetadata(groupID: Self.auditGroup)
             producer.sendInTransaction(records, offsets: .sendOffsets(offsets, group)) {
                 [self] error in
-                error == nil
-                    ? audit(from: consumer, to: producer, onFailure: onFailure) : onFailure()
+                guard error == nil else { return onFailure() }
+                let next = { [self] in audit(from: consumer, to: producer, onFailure: onFailure) }
+                auditsSlowly ? after(30...90, on: producer.loop, next) : next()
             }
         }
     }

@@ -1,0 +1,96 @@
+internal import Bytes
+internal import ClientRuntime
+internal import Metadata
+internal import Model
+internal import Ports
+internal import SimulatedIO
+internal import Simulation
+internal import WireMessages
+
+/// The clients that run on the writable site: a `BankApplication`, a producer of notes, and a queue.
+///
+/// The notes are batches without a transaction in the bank's ledger, inside which the auditor commits its offsets. The
+/// queue commits offsets without a transaction and then deletes the earlier records, as Kafka Streams does.
+final class Application: @unchecked Sendable {
+    // SAFETY: The whole simulation runs on a single thread.
+
+    /// The only partition of the queue. The values of one generation are consecutive numbers.
+    static let queue = TopicPartition("queue-repartition", 0)
+    static let queueGroup: Identifier = "queue"
+    /// The distance between the first numbers of two generations, in the queue and in the names of the transfers.
+    static let generationDistance = 100_000
+    private static let notesPerBatch = 6
+
+    let bank: BankApplication
+    private let cluster: SimulatedCluster
+    private let host: SimulatedClientHost
+    private var nextNumber: Int
+
+    /// Starts the clients.
+    ///
+    /// - Parameter generation: A number that increases with each start.
+    init(on cluster: SimulatedCluster, generation: Int) {
+        (self.cluster, host) = (cluster, cluster.makeClient())
+        nextNumber = generation * Self.generationDistance
+        bank = BankApplication(in: cluster, pauseMax: 1_500)
+        (bank.transferCount, bank.auditsSlowly) = (nextNumber, true)
+        bank.start()
+        host.runtime.loop.post { [self] in
+            writeNotes(with: LoopProducer(host.configuration, runtime: host.runtime))
+            enqueue(
+                with: LoopProducer(host.configuration, runtime: host.runtime),
+                LoopAdmin(host.configuration, runtime: host.runtime))
+        }
+    }
+
+    func kill() {
+        bank.kill()
+        host.losePower()
+    }
+
+    private func after(_ milliseconds: ClosedRange<Int>, _ work: @escaping () -> Void) {
+        let loop = host.runtime.loop
+        loop.scheduleTimer(at: loop.now + .milliseconds(cluster.randomInt(milliseconds)), work)
+    }
+
+    private func writeNotes(with producer: LoopProducer) {
+        let note = ProducerRecord(
+            topic: BankApplication.ledger, partition: 0, value: SharedBytes(utf8: "note"))
+        // A switch makes the topic read-only, which ends the notes.
+        producer.send(Array(repeating: note, count: Self.notesPerBatch)) { [self] error in
+            if error == nil { after(100...400) { [self] in writeNotes(with: producer) } }
+        }
+    }
+
+    /// Appends a record. In half of the cases, it then commits the next offset and deletes all records.
+    private func enqueue(with producer: LoopProducer, _ admin: LoopAdmin) {
+        let record = ProducerRecord(
+            topic: Self.queue.topic, partition: 0, value: SharedBytes(utf8: "\(nextNumber)"))
+        nextNumber += 1
+        producer.send(record) { [self] result in
+            // The record may have been written, so the next number is unknown, and the queue ends.
+            guard case .success(let written) = result else { return }
+            let next = { [self] in after(100...400) { [self] in enqueue(with: producer, admin) } }
+            guard cluster.randomInt(0...1) == 0 else { return next() }
+            let offset = written.offset + 1
+            let group = ConsumerGroupMetadata(groupID: Self.queueGroup)
+            admin.commitOffsets([Self.queue: CommittedOffset(offset)], as: group) { [self] in
+                if $0.value?.allSatisfy({ $0.failure == nil }) == true {
+                    deleteRecords(below: offset, with: admin)
+                }
+                next()
+            }
+        }
+    }
+
+    private func deleteRecords(below offset: Offset, with admin: LoopAdmin) {
+        guard let leader = cluster.checker.inSync(Self.queue).last else { return }
+        cluster.checker.allowDeletion(Self.queue, upTo: offset)
+        let partition = DeleteRecordsRequest.DeleteRecordsPartition(
+            partitionIndex: 0, offset: offset.rawValue)
+        let request = DeleteRecordsRequest(
+            topics: [.init(name: Self.queue.topic, partitions: [partition])], timeoutMs: 1_000)
+        // The next deletion covers the records of a deletion that has failed.
+        admin.send(request, to: .node(leader)) { _ in }
+    }
+}

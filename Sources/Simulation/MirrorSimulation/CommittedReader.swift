@@ -1,0 +1,66 @@
+internal import Bytes
+internal import ClientRuntime
+internal import Model
+internal import Ports
+internal import Simulation
+
+/// A `read_committed` consumer that keeps every record, and that also reads the offsets of the application's groups.
+final class CommittedReader: @unchecked Sendable {
+    // SAFETY: The whole simulation runs on a single thread.
+
+    private(set) var contents = SiteContents()
+    private let cluster: SimulatedCluster
+    private let host: SimulatedClientHost
+    private let partitions: [TopicPartition]
+    private var consumer: LoopConsumer?
+    private var pendingGroups = [BankApplication.auditGroup, Application.queueGroup]
+
+    init(of partitions: [TopicPartition], in cluster: SimulatedCluster) {
+        (self.cluster, self.partitions, host) = (cluster, partitions, cluster.makeClient())
+        host.runtime.loop.post { [self] in
+            var settings = ConsumerConfiguration()
+            (settings.isolationLevel, settings.offsetReset) = (.readCommitted, .earliest)
+            consumer = host.makeConsumer(settings)
+            consumer?.onRecords = { [unowned self] in take() }
+            consumer?.assign(partitions.map { ($0, .reset(.earliest)) })
+            readOffsets(with: LoopAdmin(host.configuration, runtime: host.runtime))
+        }
+    }
+
+    /// The first partition or group that has not been read completely, or nil if the reader has reached all log ends.
+    var unfinished: String? {
+        let partition = partitions.first {
+            (consumer?.position(of: $0) ?? Offset.none) != cluster.checker.uncheckedLogEnds[$0]
+        }
+        return partition?.description ?? pendingGroups.first?.text
+    }
+
+    func stop() { host.losePower() }
+
+    private func take() {
+        do throws(ClientError) {
+            for chunk in try consumer?.take() ?? [] {
+                try chunk.forEachRecord {
+                    contents.logs[chunk.partition, default: []].append(
+                        .init(offset: $0.offset, key: $0.key?.utf8, value: $0.value?.utf8 ?? ""))
+                }
+            }
+        } catch {
+            cluster.timeline.add("reader: \(error)")
+        }
+    }
+
+    private func readOffsets(with admin: LoopAdmin) {
+        guard let group = pendingGroups.first else { return admin.close() }
+        admin.committedOffsets(of: group, partitions: nil, requireStable: false) { [self] result in
+            if let offsets = result.value {
+                contents.groupOffsets.merge(offsets.mapValues(\.offset)) { $1 }
+                pendingGroups.removeFirst()
+            }
+            let loop = host.runtime.loop
+            loop.scheduleTimer(at: loop.now + .milliseconds(20)) { [self] in
+                readOffsets(with: admin)
+            }
+        }
+    }
+}

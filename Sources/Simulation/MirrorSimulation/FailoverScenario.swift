@@ -1,0 +1,347 @@
+internal import InternalRecords
+internal import Metadata
+internal import Model
+internal import SimulatedIO
+internal import Simulation
+
+/// The simulation that `simulate --mirror` runs. An `Application` moves back and forth between two sites, each of which
+/// mirrors the other site in turn. Faults hit both sites and the link between them.
+package final class FailoverScenario {
+    /// The way in which the application leaves the writable site.
+    private enum Move: CaseIterable {
+        /// The site loses power.
+        case powerLoss
+        /// The link fails, and the application continues to write to the site for a while.
+        case isolation
+        case plannedSwitch
+    }
+
+    private static let mirrorName: Identifier = "dr"
+    private static let timeout = Duration.seconds(90)
+    private static let partitionCounts: [(topic: Identifier, count: Int32)] = [
+        (BankApplication.ledger, BankApplication.partitionCount), (BankApplication.audit, 1),
+        (BankApplication.lastTransfers, 1), (Application.queue.topic, 1),
+    ]
+
+    /// The first broken invariant, or nil if the run has passed.
+    package private(set) var violation: String?
+    private var writable: SimulatedSite
+    private var standby: SimulatedSite
+    private let isTiered: Bool
+    /// The one-way delay of the link.
+    private let linkDelay: Duration
+    private var application: Application?
+    private var round = 0
+    /// The transfers that a teller has aborted, and the transfers that every later failover must keep.
+    private var transfers: (aborted: Set<String>, required: Set<String>) = ([], [])
+
+    private var time: VirtualTime { writable.cluster.time }
+    private var timeline: Timeline { writable.cluster.timeline }
+    private func isChosen(oneIn count: Int) -> Bool { time.randomInt(1...count) == 1 }
+
+    /// Runs the scenario.
+    package init(seed: UInt64) {
+        let partitions = Self.partitionCounts.flatMap { topic, count in
+            (0..<count).map { TopicPartition(topic, $0) }
+        }
+        isTiered = seed % 4 == 3
+        writable = SimulatedSite(seed: seed, partitions: partitions)
+        standby = SimulatedSite(
+            seed: ~seed, partitions: partitions, isTiered: isTiered, beside: writable)
+        linkDelay = .milliseconds(writable.cluster.randomInt(0...50))
+        let sites = [writable, standby]
+        do { try run() } catch { violation = error.description }
+        violation = sites.flatMap(\.cluster.checker.violations).first?.description ?? violation
+        timeline.add(
+            "sites: \(sites.map(\.description)), \(time.eventCount) events, trace \(time.trace.hash)"
+        )
+        for site in sites { site.cluster.end() }
+    }
+
+    /// Returns the timeline, or its last lines.
+    package func log(isComplete: Bool) -> [String] { timeline.last(isComplete ? .max : 80) }
+
+    private func run() throws(MirrorViolation) {
+        try createTopics()
+        application = Application(on: writable.cluster, generation: 0)
+        // A failback cannot set aside the records that a tiered site has uploaded.
+        let roundCount = isTiered || isChosen(oneIn: 2) ? 2 : 3
+        while round < roundCount {
+            try startMirror()
+            let watcher = CommittedReader(of: mirroredPartitions, in: standby.cluster)
+            for _ in 0..<time.randomInt(2...6) { step(on: [writable, standby]) }
+            try move(by: Move.allCases[time.randomInt(0...Move.allCases.count - 1)])
+            watcher.stop()
+            try verify().checkContains(watcher.contents, "consumedRecordsSurvive")
+            (writable, standby, round) = (standby, writable, round + 1)
+            guard round < roundCount else { return }
+            application = Application(on: writable.cluster, generation: round)
+        }
+    }
+
+    private func createTopics() throws(MirrorViolation) {
+        for site in [writable, standby] { site.cluster.start() }
+        try waitUntilHealthy([writable, standby])
+        for (topic, count) in Self.partitionCounts {
+            let compaction = [("cleanup.policy", "compact"), ("min.cleanable.dirty.ratio", "0.01")]
+            let isCompacted = topic == BankApplication.lastTransfers
+            writable.admin.createTopic(
+                topic, partitionCount: count,
+                settings: [("segment.ms", isCompacted ? "300" : "1500")]
+                    + (isCompacted ? compaction : []))
+        }
+        try wait(until: "the topics exist") { writable.admin.isIdle }
+    }
+
+    // MARK: Mirroring
+
+    /// The standby site's topics that are or were mirrored.
+    private var mirroredTopics: [MirroredTopic] {
+        standby.cluster.checker.committedMetadata.clusterMirror(Self.mirrorName)?.topics ?? []
+    }
+
+    private var mirroredPartitions: [TopicPartition] {
+        mirroredTopics.flatMap { topic in
+            topic.state.partitions.indices.map { TopicPartition(topic.name, Int32($0)) }
+        }
+    }
+
+    /// Returns the name of the topic that the application may create in a round.
+    private static func lateLedger(of round: Int) -> Identifier { "ledger-late-\(round)" }
+
+    private func command(_ action: ClusterMirrorAction, topics: [String] = [])
+        -> ClusterMirrorCommand
+    {
+        ClusterMirrorCommand(
+            actionCode: action.rawValue, mirrorName: Self.mirrorName, topics: topics)
+    }
+
+    /// Starts the mirror on the standby site, which is a failback in every round but the first. Returns when a cut has
+    /// all topics, and all transfers that were acknowledged when the faults ended.
+    private func startMirror() throws(MirrorViolation) {
+        standby.endFaults()
+        let image = writable.cluster.checker.committedMetadata
+        let late = (0..<round).map(Self.lateLedger).filter { image.topicID(named: $0) != nil }
+        let topics = Self.partitionCounts.map(\.topic) + late
+        for topic in topics + [Self.lateLedger(of: round)] {
+            standby.cluster.checker.stopChecking(topic: topic)
+        }
+        // The former source may compact its divergent records before the failback begins.
+        if round > 0, isChosen(oneIn: 2) { try waitUntilHealthy([standby]) }
+        if round > 0, isChosen(oneIn: 3) { standby.beginLongAbsence() }
+        var creation = command(.create)
+        let servers = writable.brokerHosts.map { "\($0):\(NodeLayout.brokerPort)" }
+        creation.properties = [
+            .init(name: "bootstrap.servers", value: servers.joined(separator: ","))
+        ]
+        // The parentheses make the name a pattern, so the topic need not exist yet.
+        let start = command(
+            .start, topics: topics.map(\.text) + ["(\(Self.lateLedger(of: round)))"])
+        standby.execute(creation) { [standby] result in
+            guard [.none, .duplicateResource].contains(ErrorCode(rawValue: result.code)) else {
+                return false
+            }
+            standby.execute(start) { $0.code == 0 }
+            return true
+        }
+        if round > 0 { for _ in 0..<time.randomInt(0...3) { step(on: [writable, standby]) } }
+        for site in [writable, standby] { site.heal() }
+        try wait(until: "the mirror has started") { standby.admin.isIdle }
+        try waitUntilHealthy([writable, standby])
+        if isTiered, round == 0 {
+            standby.admin.configure(BankApplication.ledger, "remote.storage.enable", "true")
+            standby.admin.configure(BankApplication.ledger, "local.retention.bytes", "1")
+        }
+        try waitForCut()
+    }
+
+    private func waitForCut() throws(MirrorViolation) {
+        transfers.required.formUnion(application?.bank.acknowledged ?? [])
+        let (checker, start) = (standby.cluster.checker, time.wallTime)
+        // The markers of an acknowledged transaction may still be in flight.
+        let cutTime = start + .milliseconds(300)
+        try wait(until: "a new cut has all topics and groups") {
+            let (image, topics) = (checker.committedMetadata, mirroredTopics)
+            let groups = topics.flatMap { image.mirroredGroupOffsets(of: $0.id).groups }
+            return image.cutTime(ofMirror: Self.mirrorName) ?? .none > cutTime && groups.count == 2
+                && topics.allSatisfy { $0.state.isInCut && $0.state.hasCut }
+        }
+    }
+
+    // MARK: Faults
+
+    /// Injects or ends a fault on one of `sites` or on the link, and lets some time pass.
+    private func step(on sites: [SimulatedSite]) {
+        if sites.count > 1, isChosen(oneIn: 4) {
+            disturbLink()
+        } else {
+            sites[time.randomInt(0...sites.count - 1)].performRandomStep()
+        }
+        let late = Self.lateLedger(of: round)
+        if sites.count > 1, isChosen(oneIn: 5), let bank = application?.bank,
+            writable.admin.isIdle, !writable.admin.topics.contains(late)
+        {
+            writable.admin.createTopic(late, partitionCount: 1) {
+                bank.accounts.append(TopicPartition(late, 0))
+            }
+        }
+        advance(.milliseconds(time.randomInt(50...900)))
+    }
+
+    private func forEachLink(_ body: (_ from: String, _ to: String) -> Void) {
+        for first in writable.brokerHosts {
+            for second in standby.brokerHosts {
+                body(first, second)
+                body(second, first)
+            }
+        }
+    }
+
+    private func disturbLink() {
+        let (network, kind) = (standby.cluster.network, time.randomInt(0...2))
+        timeline.add("the link between the sites has a fault of kind \(kind)")
+        forEachLink { from, to in
+            guard isChosen(oneIn: 3) else { return }
+            switch kind {
+            case 0: network.cut(from: from, to: to)
+            case 1: network.breakSilently(at: from, to: to)
+            default:
+                network.delayOne(from: from, to: to, by: .milliseconds(time.randomInt(20...2_000)))
+            }
+        }
+    }
+
+    /// Advances the time. The end of a site's faults also removes the link's delay, so this method sets it again.
+    private func advance(_ duration: Duration) {
+        forEachLink {
+            standby.cluster.network.degrade(from: $0, to: $1, .init(extraDelay: linkDelay))
+        }
+        time.advance(duration)
+    }
+
+    // MARK: Failover
+
+    /// Makes the standby site writable, and ends the application.
+    private func move(by move: Move) throws(MirrorViolation) {
+        timeline.add("the application moves by \(move)")
+        if move == .isolation {
+            forEachLink { standby.cluster.network.cut(from: $0, to: $1) }
+            advance(.milliseconds(time.randomInt(200...1_500)))
+        }
+        if move == .plannedSwitch {
+            // A switch moves only the topics that the mirror has when the switch begins.
+            for site in [writable, standby] { site.heal() }
+            try wait(until: "the topics exist") { writable.admin.isIdle }
+            if writable.admin.topics.contains(Self.lateLedger(of: round)) { try waitForCut() }
+        } else {
+            writable.fail()
+            application?.kill()
+        }
+        if isChosen(oneIn: 3) { standby.beginLongAbsence() }
+        var warnings: [String] = []
+        standby.execute(command(move == .plannedSwitch ? .switchOver : .stop, topics: [".*"])) {
+            warnings += $0.warnings
+            return $0.code == 0
+        }
+        advance(.milliseconds(time.randomInt(1...(move == .plannedSwitch ? 2_000 : 40))))
+        for _ in 0..<time.randomInt(0...2) { step(on: [standby]) }
+        standby.heal()
+        try wait(until: "the topics are writable") {
+            standby.admin.isIdle && mirroredTopics.allSatisfy { $0.state.phase == .stopped }
+        }
+        application?.kill()
+        if let problem = (warnings + mirroredTopics.map(\.state.failure)).first(where: {
+            !$0.isEmpty
+        }) {
+            throw MirrorViolation("failoversAreComplete", problem)
+        }
+        transfers.aborted.formUnion(application?.bank.aborted ?? [])
+        if move == .plannedSwitch {
+            transfers.required.formUnion(application?.bank.acknowledged ?? [])
+        }
+    }
+
+    /// Checks the site that has become writable, once with each replica as the leader, and returns its contents.
+    private func verify() throws(MirrorViolation) -> SiteContents {
+        try waitUntilHealthy([standby])
+        let (cluster, partitions) = (standby.cluster, mirroredPartitions)
+        var orders = partitions.map { cluster.checker.inSync($0) }
+        let first = try read(partitions)
+        for _ in 1..<orders.map(\.count).reduce(1, max) {
+            orders = orders.map { Array($0.dropFirst() + $0.prefix(1)) }
+            for (partition, order) in zip(partitions, orders) {
+                standby.admin.assign(order.reversed(), to: partition)
+            }
+            try wait(until: "the next replicas lead") {
+                guard standby.admin.isIdle else { return false }
+                let leaders = partitions.map { cluster.checker.inSync($0).last }
+                if leaders != orders.map(\.last) { standby.admin.electPreferredLeaders() }
+                return leaders == orders.map(\.last)
+            }
+            let contents = try read(partitions)
+            try contents.checkContains(first, "viewsDoNotDependOnTheLeader")
+            try first.checkContains(contents, "viewsDoNotDependOnTheLeader")
+        }
+        return first
+    }
+
+    private func read(_ partitions: [TopicPartition]) throws(MirrorViolation) -> SiteContents {
+        let reader = CommittedReader(of: partitions, in: standby.cluster)
+        try wait(until: "a consumer has read \(reader.unfinished ?? "")") {
+            reader.unfinished == nil
+        }
+        reader.stop()
+        var contents = reader.contents
+        contents.queueEnd = standby.cluster.checker.uncheckedLogEnds[Application.queue] ?? .zero
+        try contents.check(required: transfers.required, aborted: transfers.aborted)
+        return contents
+    }
+
+    // MARK: Waiting
+
+    private func waitUntilHealthy(_ sites: [SimulatedSite]) throws(MirrorViolation) {
+        let reason = { sites.lazy.compactMap(\.unhealthyReason).first }
+        // A killed broker stays in the ISR until the controller fences it, so a site can look healthy at first.
+        advance(.milliseconds(300))
+        try wait(until: "the sites are healthy: \(reason() ?? "")") { reason() == nil }
+    }
+
+    /// Advances the time until `condition` is true. In the meantime, the method ends the faults that were scheduled
+    /// earlier, and starts the nodes whose absence has ended.
+    private func wait(until expectation: @autoclosure () -> String, _ condition: () -> Bool)
+        throws(MirrorViolation)
+    {
+        let deadline = time.now + Self.timeout
+        var healTime = time.now + .seconds(1)
+        while !condition() {
+            if let topic = mirroredTopics.first(where: { $0.state.phase == .failed }) {
+                throw MirrorViolation(
+                    "intactSourcesAreCopied", "\(topic.name): \(topic.state.failure)")
+            }
+            guard !time.isHalted else {
+                throw MirrorViolation("noBusyLoop", "the event limit was exceeded")
+            }
+            guard time.now < deadline else {
+                throw MirrorViolation(
+                    "mirrorsMakeProgress", "timed out waiting until \(expectation()). \(problems())"
+                )
+            }
+            if time.now >= healTime {
+                for site in [writable, standby] { site.heal() }
+                healTime = time.now + .seconds(1)
+            }
+            advance(.milliseconds(50))
+        }
+    }
+
+    /// Returns the problems and the states that the standby site reports for its mirror.
+    private func problems() -> [String] {
+        var lines: [String] = []
+        standby.execute(command(.describe)) { result in
+            lines = result.mirrors.flatMap { $0.problems + $0.topics.map { "\($0)" } }
+            return true
+        }
+        advance(.seconds(6))
+        return lines
+    }
+}

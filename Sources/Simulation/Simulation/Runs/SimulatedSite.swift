@@ -1,0 +1,130 @@
+package import InternalRecords
+package import Model
+internal import SimulatedIO
+internal import Wire
+internal import WireMessages
+
+/// One of two clusters in a simulation, with its own subset of the swarm's faults and replica moves. The module
+/// `MirrorSimulation` provides the workload and the checks.
+package final class SimulatedSite {
+    /// The faults that lose no acknowledged record, and that need no `Workload`.
+    private static let preset = SwarmSelection.Preset(
+        optionalFeatures: [.reassignment, .directoryMoves, .minISROne, .journal],
+        optionalFaults: [
+            .kill, .controllerKill, .shutdown, .pause, .clockJump, .powerLoss,
+            .powerLossDuringWrite, .clusterPowerLoss, .longAbsence, .lastReplicaFailure,
+            .rollingOutage, .electionStorm, .linkCut, .isolation, .networkPartition, .slowLinks,
+            .halfOpenConnections, .delayedConnection, .diskStall, .slowDisk, .fullDisk, .failedSync,
+            .directoryFailure, .descriptorShortage,
+        ])
+    /// The difference between the node IDs of the two sites.
+    private static let idDistance: Int32 = 10
+
+    package let cluster: SimulatedCluster
+    package let admin: SimulatedAdmin
+    private let selection: SwarmSelection
+    private let injector: FaultInjector
+    private let moves: AdminWorkload
+
+    /// - Parameters:
+    ///   - partitions: The partitions whose replicas move and fail. They must exist before the first fault.
+    ///   - neighbor: The first site, if this is the second site.
+    package init(
+        seed: UInt64, partitions: [TopicPartition], isTiered: Bool = false,
+        beside neighbor: SimulatedSite? = nil
+    ) {
+        var preset = Self.preset
+        if isTiered { preset.features = [.tiering] }
+        selection = SwarmSelection(seed: seed, preset)
+        var plan = ClusterSpec(for: selection, seed: seed)
+        if neighbor != nil {
+            plan.members = plan.members.map {
+                .init(id: BrokerID($0.id.rawValue + Self.idDistance), role: $0.role)
+            }
+        }
+        cluster = SimulatedCluster(seed: seed, plan, beside: neighbor?.cluster)
+        cluster.beginRun(recordsTimeline: true)
+        if isTiered {
+            let store = SimulatedObjectStore(time: cluster.time, seed: seed)
+            for node in cluster.nodes { node.objectStore = store }
+        }
+        admin = SimulatedAdmin(on: cluster.makeClient(), timeline: cluster.timeline)
+        injector = FaultInjector(
+            of: cluster, durablePartitions: partitions, corruptiblePartitions: [],
+            faults: Set(selection.faults))
+        moves = AdminWorkload(
+            on: cluster, tunable: "", guarded: [],
+            moving: selection.has(.reassignment) ? partitions : [],
+            movingBetweenDirectories: selection.has(.directoryMoves) ? partitions : [])
+        moves.changesTopics = false
+    }
+
+    /// The topology, the features and the faults of the site.
+    package var description: String {
+        let names = selection.features.map(\.rawValue) + selection.faults.map(\.rawValue)
+        return "\(cluster.plan.description) [\(names.joined(separator: " "))]"
+    }
+
+    package var brokerHosts: [String] { cluster.brokers.map(\.host) }
+
+    /// The reason why the site is not healthy, or nil if all nodes serve and all replicas are in sync.
+    package var unhealthyReason: String? {
+        guard cluster.nodes.allSatisfy(\.isServing) else { return "a node does not serve" }
+        return cluster.checker.unhealthyReason ?? (moves.isIdle ? nil : "a replica move is pending")
+    }
+
+    // MARK: Faults
+
+    /// Injects one of the site's faults or ends its faults, and may start to move a replica.
+    package func performRandomStep() {
+        injector.resume()
+        if selection.faults.isEmpty || cluster.isChosen(oneIn: 3) {
+            heal()
+        } else {
+            _ = injector.inject(cluster.pick(selection.faults))
+        }
+        moves.performRandomOperation()
+    }
+
+    /// Ends the faults of all links and of this site's nodes. A broker whose long absence has begun stays down.
+    package func heal() { injector.healAllFaults() }
+
+    /// Stops a broker for several seconds, unless a broker is already absent.
+    package func beginLongAbsence() { _ = injector.inject(.longAbsence) }
+
+    /// Cuts the power of all nodes until `endFaults` is called.
+    package func fail() {
+        for node in cluster.nodes {
+            node.losePower()
+            node.absentUntil = .distantFuture
+        }
+    }
+
+    /// Ends all faults, including the absences and the faults that are still scheduled.
+    package func endFaults() {
+        for node in cluster.nodes { node.clock.set(aheadBy: .zero) }
+        injector.end()
+    }
+
+    // MARK: Mirrors
+
+    /// Sends a command about cluster mirrors to any broker, and repeats the command until `accept` returns true.
+    package func execute(
+        _ command: ClusterMirrorCommand, until accept: @escaping (ClusterMirrorResult) -> Bool
+    ) {
+        var request = DescribeClusterRequest()
+        request.unknownTaggedFields = [command.field()]
+        let action = ClusterMirrorAction(rawValue: command.actionCode) ?? .describe
+        admin.perform("mirror command \(action)", request) { [timeline = cluster.timeline] in
+            do {
+                guard let result = try ClusterMirrorResult(in: $0.unknownTaggedFields) else {
+                    return .unsupportedVersion
+                }
+                if !result.message.isEmpty { timeline.add("admin: \(result.message)") }
+                return accept(result) ? .none : .invalidRequest
+            } catch {
+                preconditionFailure("cannot decode the result of a mirror command: \(error)")
+            }
+        }
+    }
+}
