@@ -100,8 +100,8 @@ public final class InvariantChecker {
     /// Ignores all other invariants from now on, because the next fault loses committed changes.
     package func checkOnly(_ rules: Set<Invariant>) { violationLog.checkedRules = rules }
 
-    /// Ends the replication checks of a topic that a cluster mirror is about to manage. A failover and a failback remove
-    /// committed records.
+    /// Ends the replication checks of a topic that a cluster mirror is about to manage. A failover and a failback
+    /// remove committed records.
     package func stopChecking(topic: Identifier) {
         uncheckedTopics.insert(topic)
         for track in partitions.partitionStates.values where track.name.topic == topic {
