@@ -295,6 +295,7 @@ struct MissingRecordsTests {
     ) throws {
         let test = try written()
         try test.log.checkActiveSegmentFile()
+        #expect(test.log.activeSegmentPath == path(16))
         if isDeleted {
             try test.system.remove(path(16))
         } else {

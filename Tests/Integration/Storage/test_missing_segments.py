@@ -257,6 +257,17 @@ class OneReplica(MissingSegmentsCase):
         subprocess.run(re.findall(r"\((rm .*?)\)", node.tail(5))[-1], shell=True, check=True)
         restart(node)
 
+    def test_a_running_node_detects_deleted_active_segments_before_the_next_retention_check(self):
+        [node] = self.begin(1, log_retention_check_interval_ms=3_600_000)
+        self.create("orders", "1")
+        write(self.bootstrap, "orders", range(5))
+        os.remove(segments(node)[-1])
+        wait("the failed directory", lambda: "deleted or shortened" in node.tail(100))
+        self.assertIn("A log directory of broker 1 is offline", self.status())
+        os.remove(segments(node, "__cluster_metadata")[-1])
+        self.assertNotEqual(node.process.wait(90), 0)
+        self.assertIn("metadataDirectoryFailed", node.tail(100))
+
     def test_lost_transaction_indexes_are_rebuilt(self):
         [node] = self.begin(1)
         self.create("orders", "1")

@@ -97,6 +97,12 @@ extension PartitionLog {
         try rebuildTransactionIndexes(now: now) { $0 === segment }
     }
 
+    /// The path of the active segment's file, or nil if that segment has no records. Another thread can check whether
+    /// the file exists, so that the log's own thread calls `checkActiveSegmentFile` only if the file is missing.
+    public var activeSegmentPath: String? {
+        isOnDisk && active.isOnDisk && active.size > 0 ? active.path(.log) : nil
+    }
+
     /// Throws `.file` if the active segment's file was deleted or shortened. Appends through an open descriptor would
     /// still succeed, but a restart would lose their records. Blocks on disk I/O.
     public func checkActiveSegmentFile() throws(LogError) {

@@ -108,6 +108,7 @@ package final class RaftDriver {
             deliverSnapshot(snapshot)
         }
         beginOutage()
+        scheduleLogFileCheck()
         handle { raft, now, effects in raft.start(now: now, &effects) }
     }
 

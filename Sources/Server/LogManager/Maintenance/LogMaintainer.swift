@@ -41,4 +41,6 @@ package enum MaintenanceRound {
     case retention
     /// Syncs each log's unsynced files so that recovery does not have to validate them.
     case checkpoints
+    /// Checks that the files of the active segments still exist.
+    case activeSegments
 }

@@ -10,6 +10,7 @@ internal import Telemetry
 /// closes the logs at shutdown. Runs on the metadata loop, with disk I/O on each directory's flusher.
 package final class LogMaintenanceScheduler {
     static let descriptorCheckInterval = Duration.seconds(1)
+    private static let activeSegmentCheckInterval = Duration.seconds(10)
     /// The time between the start of a checkpoint pass and the write of the recovery point checkpoint.
     package static let recoveryPointDelay = Duration.seconds(2)
 
@@ -55,6 +56,9 @@ package final class LogMaintenanceScheduler {
         repeatEvery(configuration.logStartCheckpointInterval) { $0.checkpoint(.logStart) }
         repeatEvery(Self.descriptorCheckInterval) { $0.checkDescriptors() }
         repeatEvery(DiskSpaceMonitor.interval) { $0.space.check() }
+        repeatEvery(Self.activeSegmentCheckInterval) { scheduler in
+            for shard in scheduler.shards { shard.post { $0.begin(.activeSegments) } }
+        }
         let lag = configuration.replicaLagTimeMax
         repeatEvery(lag / 2) { scheduler in
             for shard in scheduler.shards { shard.post { $0.shrinkLaggingISRs(maxLag: lag) } }

@@ -15,6 +15,8 @@ package final class LogMaintenance: LogMaintainer {
     private var isApplyingRetention = false
     /// The directories whose checkpoint pass is in progress.
     private var checkpointing: Set<DirectoryID> = []
+    /// The directories whose active segments are being checked.
+    private var checkingSegments: Set<DirectoryID> = []
     /// The removals of deleted files that wait for `file.delete.delay.ms`, by a number that reflects their order.
     private var delayedRemovals: [Int: (directory: LogDirectoryHandle, remove: () -> Void)] = [:]
     private var delayedRemovalCount = 0
@@ -97,6 +99,36 @@ package final class LogMaintenance: LogMaintainer {
             where checkpointing.insert(directory.id).inserted {
                 checkpoint(partitions, in: directory)
             }
+        case .activeSegments:
+            for directory in replicaManager.storage.directories where !directory.isOffline {
+                checkActiveSegments(in: directory)
+            }
+        }
+    }
+
+    /// Looks for deleted active segments on the directory's background thread. Appends to a deleted file succeed, but a
+    /// restart would lose their records.
+    private func checkActiveSegments(in directory: LogDirectoryHandle) {
+        guard !context.isClosed, checkingSegments.insert(directory.id).inserted else { return }
+        let files = replicaManager.partitions.values.compactMap {
+            partition -> (key: PartitionKey, path: String)? in
+            guard partition.directory === directory, !partition.isOffline, !partition.isSwappingLog
+            else { return nil }
+            return partition.log.activeSegmentPath.map { (partition.key, $0) }
+        }
+        let (fileSystem, me) = (context.node.world.fileSystem, LoopBound(self, on: context.loop))
+        directory.background.perform {
+            let missing = Set(files.filter { !fileSystem.exists($0.path) }.map(\.key))
+            me.post { $0.confirmDeletedSegments(of: missing, in: directory.id) }
+        }
+    }
+
+    /// Checks the logs again on their own loop, because a log may have been truncated, moved or deleted meanwhile.
+    private func confirmDeletedSegments(of keys: Set<PartitionKey>, in directory: DirectoryID) {
+        checkingSegments.remove(directory)
+        guard !keys.isEmpty, !context.isClosed else { return }
+        for partition in replicaManager.partitionsInOrder where keys.contains(partition.key) {
+            partition.checkSegmentFiles()
         }
     }
 

@@ -1,0 +1,41 @@
+internal import LogStorage
+internal import Model
+internal import Ports
+
+/// The periodic check that the active segment of the metadata log still exists. Appends to a deleted file succeed, but
+/// a restart would lose their records, so the deletion counts as a failure of the metadata directory.
+extension RaftDriver {
+    private static let logFileCheckInterval = Duration.seconds(10)
+
+    func scheduleLogFileCheck() {
+        loop.scheduleTimer(at: loop.now + Self.logFileCheckInterval) { [weak self] in
+            self?.checkLogFile()
+        }
+    }
+
+    /// False while an effect on another thread may be changing the log's files.
+    private var areLogFilesSettled: Bool { !isSuspended && !isSettingAside }
+
+    private func checkLogFile() {
+        guard !isStopped else { return }
+        guard areLogFilesSettled, let path = store.log.activeSegmentPath else {
+            return scheduleLogFileCheck()
+        }
+        let (fileSystem, me) = (store.fileSystem, LoopBound(self, on: loop))
+        flusher.perform {
+            let exists = fileSystem.exists(path)
+            me.post { $0.logFileChecked(exists: exists) }
+        }
+    }
+
+    private func logFileChecked(exists: Bool) {
+        guard !isStopped else { return }
+        do throws(LogError) {
+            // The log may have been truncated or replaced by a snapshot since the path was read.
+            if !exists, areLogFilesSettled { try store.log.checkActiveSegmentFile() }
+            scheduleLogFileCheck()
+        } catch {
+            fail("\(error)")
+        }
+    }
+}
