@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Health
 internal import Metadata
 package import Model
 internal import Ports
@@ -89,7 +90,14 @@ package final class TransactionCoordinatorManager {
             channel.send(
                 AddPartitionsToTxnRequest(request, verifyOnly: verifyOnly), versions: 4...5,
                 timeout: context.brokerSettings.duration("request.timeout.ms")
-            ) { result in
+            ) { [health = context.node.health, loop = context.loop] result in
+                if case .failure = result {
+                    let cause =
+                        "AddPartitionsToTxn does not reach the coordinator on broker \(leader.rawValue)"
+                    health.withRequestFailures {
+                        $0.recordFailure(of: .coordinator, cause: cause, at: loop.now)
+                    }
+                }
                 done(result.code)
             }
         } else {

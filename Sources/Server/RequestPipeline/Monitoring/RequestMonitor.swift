@@ -39,14 +39,16 @@ package final class RequestMonitor: Sendable {
         .coordinatorNotAvailable, .coordinatorLoadInProgress,
     ]
 
-    /// The APIs that fail with UNKNOWN_SERVER_ERROR if a coordinator cannot write the records of a group.
-    private static let groupAPIs: Set<ApiKey> = [
+    /// The APIs that fail with UNKNOWN_SERVER_ERROR if a coordinator cannot write to its log.
+    private static let coordinatorAPIs: Set<ApiKey> = [
         .joinGroup, .syncGroup, .offsetCommit, .consumerGroupHeartbeat, .shareGroupHeartbeat,
-        .streamsGroupHeartbeat,
+        .streamsGroupHeartbeat, .initProducerId, .addPartitionsToTxn, .addOffsetsToTxn,
+        .txnOffsetCommit, .endTxn,
     ]
 
     private static func isCoordinatorFailure(_ error: ErrorCode, of api: ApiKey) -> Bool {
-        coordinatorErrors.contains(error) || error == .unknownServerError && groupAPIs.contains(api)
+        coordinatorErrors.contains(error)
+            || error == .unknownServerError && coordinatorAPIs.contains(api)
     }
 
     private let log: Log

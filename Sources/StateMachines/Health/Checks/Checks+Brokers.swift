@@ -253,7 +253,7 @@ extension NodeObservations {
                 "The certificate of listener \(listener) on node \(id.rawValue) \(consequence)",
                 evidence:
                     "the certificate, or a certificate that has signed it, is valid until \(expiry.iso8601)",
-                remedies: [renewal]
+                remedies: [renewal, .renewCertificateAuthority]
                     + (isExpired ? [.restartWithRenewedCertificate] : [])
             ).about(broker: id).due(at: expiry)
         }

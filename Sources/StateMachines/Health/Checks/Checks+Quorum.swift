@@ -33,7 +33,8 @@ extension ClusterObservations {
     private func remedies(toRestoreVoters ids: Set<BrokerID>) -> [Remedy] {
         let running = ids.filter { broker($0)?.reachability == .reachable }
         let others = ids.subtracting(running).sorted()
-        return (others.isEmpty && !running.isEmpty ? [] : [.startControllers(others)])
+        let start: [Remedy] = [.startControllers(others), .checkControllerDisks]
+        return (others.isEmpty && !running.isEmpty ? [] : start)
             + (running.isEmpty ? [] : [.examineRunningNodes(running.sorted())])
     }
 

@@ -65,8 +65,9 @@ extension Remedy {
     }
 
     static let repairCoordinatorWrites = keepingData(
-        "if transaction markers fail, restore the network from this broker to the partitions' leaders; if a group "
-            + "fails with UNKNOWN_SERVER_ERROR, raise max.message.bytes of __consumer_offsets, or read the broker's log"
+        "if transaction markers or AddPartitionsToTxn fail, restore the network from this broker to the other brokers; "
+            + "if requests fail with UNKNOWN_SERVER_ERROR, raise max.message.bytes of __consumer_offsets or "
+            + "__transaction_state, or read the broker's log"
     )
 
     package static let letCoordinatorFinish = keepingData(

@@ -119,6 +119,10 @@ extension Remedy {
         )
     }
 
+    static let renewCertificateAuthority = keepingData(
+        "if that date belongs to a CA certificate in the trust store, replace the CA certificate in the trust stores "
+            + "of the nodes and the clients, and restart the nodes one at a time")
+
     static let restartWithRenewedCertificate = keepingData(
         "if the cluster no longer accepts commands, renew the key stores and trust stores of all nodes, and then "
             + "restart the nodes; their data is intact")
@@ -173,6 +177,10 @@ extension Remedy {
         return .keepingData(
             "\(action); a majority of the controllers must run and reach each other")
     }
+
+    static let checkControllerDisks = keepingData(
+        "if a controller's process is running, check whether the disk of its metadata log is full or stalled"
+    )
 
     package static let recoverQuorum = discarding(
         "the metadata changes that the surviving copy lacks",
@@ -267,7 +275,9 @@ extension Remedy {
         run: "martlet topics --describe --deleted")
 
     static let lowerRetention = discarding(
-        "the oldest records", "lower retention.bytes or retention.ms of a large topic")
+        "the oldest records",
+        "lower retention.bytes or retention.ms of a large topic; retention deletes only whole segments, so a "
+            + "partition with a single segment needs retention.ms and loses all its records")
 }
 
 extension FailingService.Kind {

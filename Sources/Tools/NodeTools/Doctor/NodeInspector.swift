@@ -167,9 +167,10 @@ struct NodeInspector: Sendable {
                 total: try host.fileSystem.totalBytes(at: directory),
                 free: try host.fileSystem.freeBytes(at: directory))
             let inodes = try host.fileSystem.inodeCounts(at: directory)
-            let observed = DirectoryObservation(
+            var observed = DirectoryObservation(
                 path: directory, state: .online, bytes: bytes,
                 inodes: inodes.map { Capacity(total: $0.total, free: $0.free) })
+            observed.isMetadataOnly = !configuration.logDirectories.contains(directory)
             var node = NodeObservations(id: configuration.nodeID, now: SystemClock.wall())
             (node.isBroker, node.directories) = (configuration.isBroker, [observed])
             if observed.needsLogSize { node.logBytes = try logSize(in: directory) }
