@@ -60,7 +60,7 @@ struct ProbeRoundTests {
             failures: [2: Self.connectionError, 3: Self.timeout], quorum: .failure(Self.timeout))
         let found = try findings(round)
         #expect(found.map(\.check) == ["quorum-majority"])
-        #expect(found.first?.remedy.contains("node 2, 3") == true)
+        #expect(found.first?.remedy.contains("nodes 2, 3") == true)
     }
 
     @Test
