@@ -114,12 +114,9 @@ public struct JournalState: Sendable {
     public var liveBytes: Int { syncedEnd - header.firstLive }
 
     /// The pace at which the logs must be flushed so that the ring does not fill.
-    ///
-    /// The faster paces can exhaust a disk's limit on writes, which delays commits. They therefore start only when a
-    /// quarter of the ring remains.
     public var pace: FlushPace {
-        if isDraining || usedBytes >= header.capacity / 8 * 7 { return .immediate }
-        return usedBytes >= header.capacity / 4 * 3 ? .prompt : .relaxed
+        if isDraining || usedBytes >= header.capacity / 4 * 3 { return .immediate }
+        return usedBytes >= header.capacity / 8 * 5 ? .prompt : .relaxed
     }
 
     /// Returns true if `submit` accepts a commit of `count` bytes.

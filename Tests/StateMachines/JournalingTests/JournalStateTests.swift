@@ -87,7 +87,7 @@ struct JournalStateTests {
         let counts = [FlushPace.relaxed, .prompt, .immediate].map { pace in
             paces.count { $0 == pace }
         }
-        #expect(counts == [11, 2, 3])
+        #expect(counts == [9, 2, 5])
         #expect(!state.canAcceptCommit(ofSize: 1))
     }
 

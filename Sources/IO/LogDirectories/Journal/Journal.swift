@@ -97,7 +97,7 @@ public final class Journal: Sendable {
     /// The bytes of the ring that wait for a round.
     public var liveBytes: Int { protected.withLock { $0.state?.liveBytes ?? 0 } }
 
-    /// The pace at which the logs must be flushed so that the ring does not fill.
+    /// The pace at which the logs must be flushed.
     public var pace: FlushPace { protected.withLock { $0.state?.pace ?? .relaxed } }
 
     /// The start time of the journal's running sync, if there is one.
