@@ -307,7 +307,7 @@ bench: $(if $(BINARY),,build) python java ## measure speed and memory; QUICK=1 O
 	KAFKA_HOME='$(KAFKA_HOME)' Tests/Bench/run $(abspath $(or $(BINARY),$(BUILD)/release/martlet)) $(PYTHON) \
 	  --output $(BUILD)/bench $(if $(QUICK),--quick) \
 	  $(if $(WARM_UP),--warm-up '$(WARM_UP)') $(if $(TRIALS),--trials '$(TRIALS)') $(if $(DURATION),--seconds '$(DURATION)') \
-	  $(if $(ONLY),--only '$(ONLY)') $(if $(CELL),--cell '$(CELL)') $(if $(RUNS),--runs '$(RUNS)') \
+	  $(if $(ONLY),--only '$(ONLY)') $(if $(CELL),--cell '$(CELL)') $(if $(RUNS),--runs '$(RUNS)') $(if $(RATE),--rate '$(RATE)') \
 	  $(if $(STREAMS_SCALE),--streams-scale '$(STREAMS_SCALE)') $(if $(STATE_MB),--state-mb '$(STATE_MB)') \
 	  $(if $(AGAINST),--against '$(AGAINST)') $(if $(AGAINST_PIDS),--against-pids '$(AGAINST_PIDS)')
 	$(if $(ONLY)$(CELL)$(AGAINST),,@$(MAKE) --no-print-directory debezium-bench)

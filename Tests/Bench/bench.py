@@ -199,6 +199,7 @@ def read_options():
     parser.add_argument("--state-mb", type=int, default=1000, help="megabytes of local state in `streams-recovery`")
     parser.add_argument("--warm-up", type=int, default=300, help="seconds of warm-up for each Kafka cluster")
     parser.add_argument("--seconds", type=int, default=10, help="duration of each run in `openmessaging`")
+    parser.add_argument("--rate", type=int, help="records/s of the shapes in `openmessaging` that vary no rate")
     parser.add_argument("--kafka-scale", type=float, default=1, help="factor for the record counts of `kafka`")
     parser.add_argument("--trials", type=int, default=5, help="failover trials per fault in `kafka`, or 0 for none")
     parser.add_argument("--output", help="directory for results.json and results.svg")

@@ -77,6 +77,12 @@ class Shape(NamedTuple):
     def name(self):
         return f"{self.value:,} {self.axis.removesuffix('s') if self.value == 1 else self.axis}"
 
+    def at_rate(self, rate):
+        """Returns this shape at `rate` records per second. A shape that measures a rate keeps its own rate."""
+        if not rate or not self.load.rate or self.axis == "records/s":
+            return self
+        return self._replace(load=replace(self.load, rate=rate))
+
 
 # An ordinary cloud volume allows 3,000 writes per second.
 DISKS = [Disk(file_system, limit) for file_system in ("ext4", "xfs") for limit in (0, 3_000)]
@@ -203,7 +209,7 @@ def plan(options):
     implementations = [MARTLET, KAFKA] if distribution.HOME else [MARTLET]
     tasks = []
     for disk in DISKS:
-        shapes = [shape for shape in SHAPES if options.cell in f"{disk.name}: {shape.name}"]
+        shapes = [shape.at_rate(options.rate) for shape in SHAPES if options.cell in f"{disk.name}: {shape.name}"]
         if not shapes:
             continue
         if reason := disk.missing_prerequisite():
