@@ -3,7 +3,8 @@ public import Model
 /// The pace at which an event loop flushes or checkpoints many logs.
 ///
 /// A disk that limits its writes per second serves a burst at full speed, and then stalls all writes, including the
-/// journal's. Background flushes therefore run in small batches with pauses, unless the journal needs its space back.
+/// journal's writes. Background flushes therefore run in small batches with pauses, unless the journal is almost full.
+/// A *batch* is a set of logs that are synced together, and a *pass* is the series of batches that covers all logs.
 public enum FlushPace: Comparable, Sendable {
     /// Small batches with long pauses. This is the normal pace.
     case relaxed
@@ -49,7 +50,8 @@ public enum FlushPace: Comparable, Sendable {
             let batchCount = max(1, logCount / batchSize(loopCount: loopCount))
             var interval =
                 logCount * loopCount < Self.manyLogs ? Self.shortInterval : Self.longInterval
-            // Halving keeps the event loops aligned although their numbers of logs differ.
+            // The interval is halved so that it still divides the intervals of the other event loops. The batches then
+            // stay aligned even if the loops have different numbers of logs.
             while interval * batchCount > Self.passDuration { interval /= 2 }
             let step = max(interval.inNanoseconds, 1)
             return syncTime + .nanoseconds(step - (now + syncTime).nanoseconds % step)

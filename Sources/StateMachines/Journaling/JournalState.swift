@@ -11,7 +11,8 @@ public import Model
 ///
 ///     header.firstLive ≤ the end of a round ≤ syncedEnd ≤ the end of the write in flight ≤ firstLive + capacity
 public struct JournalState: Sendable {
-    /// A log's commit is journaled only if it has fewer bytes. A larger commit is not worth writing twice.
+    /// The size in bytes from which a log syncs its segment instead of using the journal. For such a large commit,
+    /// writing the batches twice costs more than the journal saves.
     public static let commitBytesLimit = 64 << 10
     /// The smallest and the largest number of bytes by which the file grows during the first pass over the ring. A sync
     /// after the file has grown also commits the file system's own journal, so a busy journal grows in large steps.

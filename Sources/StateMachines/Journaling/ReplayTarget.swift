@@ -5,13 +5,14 @@ public import Model
 public struct ReplayTarget: Hashable, Sendable {
     /// The treatment of one journal entry.
     public enum Action: Hashable, Sendable {
-        /// The log has truncated or synced the entry's batches. Writing them could undo a truncation, a compaction or
-        /// a retention.
+        /// The log has already truncated or synced the entry's batches. Writing them could undo a truncation, a
+        /// compaction or a deletion by retention.
         case ignore
         /// Write the entry's batches to the segment, except their first `syncedBytes` bytes. Replay also writes
         /// bytes that the segment seems to have, because a failed sync can leave those bytes only in the page cache.
         case write(syncedBytes: Int)
-        /// The log was replaced by a copy from before a truncation, so the entry does not fit it.
+        /// The log was replaced by a copy from before a truncation, so the entry belongs to a later generation than the
+        /// log. Recovery must not write the entry to the log.
         case setAside
     }
 

@@ -10,10 +10,11 @@ public struct LogCheckpointState: Hashable, Sendable {
     public var logStartOffset: Offset
     /// The offset up to which the log was compacted.
     public var cleanedUpTo: Offset
-    /// The offset up to which the log is known to have been durable, apart from the checkpoint files and the manifest.
+    /// The offset up to which the log is known to have been durable, according to evidence other than the checkpoint
+    /// files and the manifest, such as the journal.
     public var durableEnd = Offset.zero
-    /// Not nil if the journal may have lost records of the log, or has records that do not fit the log. The value is
-    /// the end offset of those records, or zero if that offset is unknown.
+    /// The end offset of the log's records that the journal may have lost, or that replay could not write to the log.
+    /// The value is zero if that offset is unknown, and nil if there are no such records.
     public var lostEnd: Offset?
     /// The log directories whose journals this startup has replayed, or nil if the log is not opened at startup.
     public var replayedJournals: Set<DirectoryID>?

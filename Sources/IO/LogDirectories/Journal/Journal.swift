@@ -94,13 +94,13 @@ public final class Journal: Sendable {
     /// True if `open` has created a ring in this process.
     public var isOpen: Bool { protected.withLock { $0.state != nil } }
 
-    /// The bytes of the ring that wait for a round.
+    /// The number of bytes in the ring that no round has released yet.
     public var liveBytes: Int { protected.withLock { $0.state?.liveBytes ?? 0 } }
 
     /// The pace at which the logs must be flushed.
     public var pace: FlushPace { protected.withLock { $0.state?.pace ?? .relaxed } }
 
-    /// The start time of the journal's running sync, if there is one.
+    /// The start time of the journal's sync in progress, or nil if no sync is in progress.
     public var busySince: Instant? { flusher.busySince }
 
     /// The size in bytes of the largest commit that `submit` accepts, or nil if the journal is not in use.
@@ -225,7 +225,7 @@ public final class Journal: Sendable {
         // The next sync starts first, so that the disk is busy while this loop acknowledges the previous commits.
         if let write = work.write { perform(write, on: loop) }
         for waiter in work.durableCommits {
-            // Commits become durable only in the flusher's completion, so this call never runs inside `submit`.
+            // Only the flusher's completion reports durable commits, so this direct call never runs inside `submit`.
             if waiter.loop === loop { waiter.completion(true) } else { post(true, to: waiter) }
         }
         post(false, to: work.failed)

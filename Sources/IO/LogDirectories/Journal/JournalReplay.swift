@@ -11,7 +11,7 @@ public struct JournalReplay: Sendable {
     /// Returns the manifest values of the log in a directory, or nil if the directory has no valid manifest.
     public typealias TargetReader = (_ logPath: String) throws(LogError) -> ReplayTarget?
 
-    /// The entries of one log that replay could not write.
+    /// The journal entries of one log that replay could not write to that log's segments.
     public struct UnmatchedLog: Sendable {
         public enum Cause: Sendable {
             /// No valid manifest has the entries' log ID. This is normal after Kafka has run, or after a deletion.
@@ -36,7 +36,7 @@ public struct JournalReplay: Sendable {
     public private(set) var isDamaged = false
     /// The offset after the last replayed batch, by the path of the log.
     public private(set) var durableEnds: [String: Offset] = [:]
-    /// The logs whose segments lacked replayed batches.
+    /// The logs in which replay has found batches that the segments lacked.
     public private(set) var restoredLogs: [TopicPartition] = []
     public private(set) var unmatchedLogs: [UnmatchedLog] = []
     /// The segments that replay has written, and their directories.

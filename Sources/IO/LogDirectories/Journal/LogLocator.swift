@@ -15,7 +15,8 @@ struct LogLocator {
     private let fileSystem: any FileSystem
     /// The log directories in the order in which they are searched.
     private let directories: [String]
-    /// The logs of the node with a valid manifest, once an entry has needed the full search.
+    /// All logs of the node that have a valid manifest, by log ID. The value is nil until an entry's log is not found
+    /// under its partition's name.
     private var allLogs: [UUID: (path: String, target: ReplayTarget)]?
 
     init(in directory: String, among others: [String], on fileSystem: any FileSystem) {

@@ -89,8 +89,8 @@ struct LogReplay {
         }
     }
 
-    /// Returns true if `present` has a valid batch with other records where a batch of `batches` starts. A power loss
-    /// cannot cause that, so the log has continued without these entries.
+    /// Returns true if `present` has a valid batch with different records at a position where one of `batches` starts.
+    /// A power loss cannot cause such a batch, so the log must have received other appends without these entries.
     private static func hasOtherBatch(_ present: SharedBytes, than batches: SharedBytes) -> Bool {
         var position = 0
         while position < present.count, let expected = validBatch(in: batches, at: position) {

@@ -110,7 +110,8 @@ public final class SegmentRewriteJob: Sendable {
             do throws(LogError) {
                 if case .ready(let group, _) = try outcome.get() {
                     state.isSwapPrepared = true
-                    // A segment for missing records replaces no claimed bytes, and a crash must not forget the loss.
+                    // A segment that replaces missing records changes no claimed bytes. The manifest keeps its claims
+                    // in that case, so that a startup after a crash still finds the loss.
                     if group.producers == nil { try manifest.beginSwap(of: group.offsets) }
                     try group.prepareSwap(on: fileSystem)
                 }

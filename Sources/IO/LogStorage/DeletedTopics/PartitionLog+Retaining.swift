@@ -1,7 +1,7 @@
 public import Model
 public import Ports
 
-/// The steps that keep the log of a deleted topic and bring it back (decision 0154).
+/// The methods that retain the log of a deleted topic, and restore that log after an undeletion (decision 0154).
 extension PartitionLog {
     /// Records the log's offsets in its manifest, gives the directory the `-delete` suffix, and closes the log. The
     /// unique part of the new name is `deletedTopic`. This method does not sync, so it may run on an event loop.
@@ -18,7 +18,8 @@ extension PartitionLog {
             state.cleanedUpTo = max(state.cleanedUpTo, earlier.cleanedUpTo)
             state.highWatermark = max(state.highWatermark, earlier.highWatermark)
         }
-        // The name must become free even on a full disk. A log without these offsets is verified completely.
+        // The rename must succeed even on a full disk, so that a new topic can use the name. If the offsets cannot be
+        // stored, a restore verifies the whole log.
         local.manifest.edit { [state] in $0.retained = state }
         try local.storeManifestIfPossible(by: .nextCheckpoint)
         return try renameForDeletion(deletedTopic.uuid).map { (path: $0, state: state) }

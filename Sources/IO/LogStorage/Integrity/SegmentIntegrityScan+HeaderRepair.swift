@@ -25,7 +25,8 @@ extension SegmentIntegrityScan {
             let bytes = scanner.position..<scanner.position + header.sizeInBytes
             let spanEpoch = spans.span(at: bytes.lowerBound)?.epoch
             if header.baseOffset != expected {
-                // Without a consecutive span, the following batch must confirm that there is no gap.
+                // Outside a consecutive span, an offset gap may be valid. The base offset is then corrected only if the
+                // following batch leaves no space for a gap.
                 let following = try search.header(at: bytes.upperBound)?.baseOffset ?? nextOffset
                 if spanEpoch != nil || following - expected == Int64(header.lastOffsetDelta) + 1 {
                     return Patch(

@@ -320,7 +320,8 @@ struct SegmentRepairTask: SegmentRewriteTask {
     }
 
     private mutating func finish() throws(LogError) -> SegmentRewriteJob.Progress {
-        // The offsets of a compacted segment can be wrong and still ascend. The repair must not confirm them.
+        // In a compacted segment, corrupt base offsets can still ascend. Compare the digests, so that the repair does
+        // not record such offsets as valid in the manifest.
         let claimed = source.spans.all.reduce(UInt64(0)) { sum, span in
             if case .sparse(let digest) = span.kind { sum &+ digest } else { sum }
         }

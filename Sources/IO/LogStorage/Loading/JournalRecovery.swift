@@ -7,7 +7,8 @@ public import Ports
 public struct JournalRecovery: Sendable {
     private let replay: JournalReplay
     private let fileSystem: any FileSystem
-    /// The entries that may be the only copy of acknowledged records, and that fit no log.
+    /// The *stranded* entries, which replay could not write to a log, and which may be the only copy of acknowledged
+    /// records.
     private var strandedLogs: [JournalReplay.UnmatchedLog] = []
     /// The end offset of the stranded entries, by the path of their partition's log.
     private var strandedEnds: [String: Offset] = [:]
@@ -113,7 +114,7 @@ public struct JournalRecovery: Sendable {
         }
     }
 
-    /// Copies the entries that fit no log into the set-aside store, and returns the store's new entries.
+    /// Copies the stranded journal entries into the set-aside store, and returns the store's new entries.
     public func setAsideStrandedEntries(now: Timestamp, random: () -> UInt64) throws(LogError)
         -> [SetAsideEntry]
     {

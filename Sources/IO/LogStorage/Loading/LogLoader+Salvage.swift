@@ -29,13 +29,15 @@ extension LogLoader {
         let removed = point.position..<max(point.position, search?.end ?? 0)
         // The remains of a torn write are not kept if they contain no valid batch.
         if end != nil || isLoss {
-            // The offsets of a corrupt batch are unreliable, so the copy must not take the name of a later segment.
+            // The offsets of a corrupt batch are unreliable. Limit the first offset, so that the copied bytes do not
+            // receive the file name of a later segment that moves into the same set-aside entry.
             let first = max(
                 point.segment,
                 min(point.offset, moved.first.map { $0.baseOffset - 1 } ?? point.offset))
             let tail = log.tail(
                 first..<max(first, end ?? first), copying: removed, of: segment, moving: moved)
-            // A replica that has other replicas fetches the records again, or reports their loss if it leads first.
+            // With the policy `keep`, the records do not count as lost yet. The replica fetches them again from another
+            // replica, or reports their loss if it becomes the leader first.
             let wasCommitted = policy != .keep && (isLoss || point.offset < evidence.highWatermark)
             let destination = try setAside(tail, wasCommitted ? .committed : .possiblyCommitted)
             for segment in moved.reversed() { try log.moveLogFile(of: segment, to: destination) }
@@ -64,7 +66,8 @@ extension LogLoader {
 
     // MARK: Logs without another replica
 
-    /// Corrects the headers whose original bytes the CRC or the manifest proves. Returns true if a file has changed.
+    /// Corrects the batch headers whose original bytes follow from the CRC or from the manifest. Returns true if a file
+    /// has changed.
     func correctHeaders(_ examined: [Examined]) throws(LogError) -> Bool {
         guard mayCorrect, policy == .keepAll else { return false }
         for item in examined where !item.corrections.isEmpty {
@@ -112,7 +115,7 @@ extension LogLoader {
         let search = try Self.search(in: segment)
         let producers = try log.producerState(before: damage, now: now)
         let header = try search.header(at: damage.start.position)
-        // Without its marker, an aborted transaction could be read as committed.
+        // The corrupt bytes may hide an abort marker, without which aborted records could be read as committed.
         let isDataBatch = header?.sizeInBytes == damage.bytes.count && header?.isControl == false
         let undecided = isDataBatch ? [] : Array(producers.open)
         if salvage?.acceptsLoss != true {
@@ -152,7 +155,8 @@ extension LogLoader {
         try local.manifest.beginSwap(of: segment.offsets)
         // The positions in the offset index are about to change.
         try log.removeIfPresent(segment.path(.offsetIndex))
-        // The new batches may abort transactions. An index of an invalid size is rebuilt, even after a crash.
+        // The new batches may abort transactions, so the transaction index must be rebuilt. Replace the index with a
+        // single byte, because the loader rebuilds an index of an invalid size, even after a crash.
         let index = AtomicFile(fileSystem: fileSystem, path: segment.path(.transactionIndex))
         try onDisk { () throws(FileError) in try index.replace(with: [0]).close() }
         try syncing { () throws(FileError) in try fileSystem.rename(temporary, to: path) }
@@ -178,7 +182,7 @@ extension LogLoader {
     @discardableResult
     private func setAside(_ tail: LogTail?, _ impact: SetAsideImpact) throws(LogError) -> String? {
         guard let tail, let salvage else { return nil }
-        // Logs are recovered in parallel with the same time, so the id includes a hash of the partition's name.
+        // Logs are recovered in parallel and share one timestamp, so the ID includes a hash of the partition's name.
         let name = SharedBytes(utf8: log.partition.description)
         var entry = SetAsideEntry(
             .corruption, of: log.partition, topicID: log.topicID, offsets: tail.offsets, at: now,

@@ -9,7 +9,7 @@ extension LogLoader {
         _ examined: [Examined], _ evidence: RecoveryEvidence, recoveryPoint: Offset,
         _ legacy: LegacyMarkers
     ) throws(LogError) {
-        // The tail consists of the last segments, as far as the loader has read them without an interruption.
+        // The tail is the unbroken series of segments at the end of the log whose batches the loader has scanned.
         let tail = examined.reversed().prefix { $0.scannedFrom != nil }
         let tailStart = min(tail.last?.scannedFrom ?? log.logEndOffset, log.logEndOffset)
         let checkpointed = try restoreEpochs(
@@ -24,7 +24,7 @@ extension LogLoader {
         }
         log.logStartOffset = max(evidence.startOffset, local.segments[0].baseOffset)
         guard log.logStartOffset <= log.logEndOffset else {
-            // All remaining records count as deleted.
+            // All remaining records lie below the log start offset, so the log restarts empty at that offset.
             return try log.truncateFully(andStartAt: log.logStartOffset, now: now)
         }
         try restoreOffsets(evidence, recoveryPoint: recoveryPoint)
@@ -54,7 +54,7 @@ extension LogLoader {
         if let start = stored == nil ? .zero : tailStart {
             log.epochs.truncateEnd(at: start)
             for segment in local.segments[local.segmentIndex(for: start)...] {
-                // Only the checkpoint knows the epochs that start among missing records.
+                // No batch shows the epochs that start among missing records, so take them from the checkpoint.
                 for entry in before.entries
                 where segment.isMissing && segment.offsets.contains(entry.startOffset)
                     && entry.startOffset < recoveryPoint
@@ -129,8 +129,9 @@ extension LogLoader {
         guard log.configuration.tracksProducers else { return }
         let findings = Dictionary(
             uniqueKeysWithValues: examined.map { ($0.segment.baseOffset, $0) })
-        // The replay must not cross records that are missing or may be missing. A scan removes the index entries of the
-        // batches that it reads, and the replay restores only the entries from its start on.
+        // The replay of the producer state starts after the last records that are missing or may be missing. A scan has
+        // removed the transaction index entries of the batches that it read, and the replay restores only the entries
+        // from `replayStart` on. The indexes of earlier scanned segments are therefore rebuilt separately.
         let replayStart = max(
             tailStart, local.segments.last(where: \.isMissing)?.nextOffset ?? .zero,
             log.unconfirmedGaps.last?.upperBound ?? .zero)
@@ -174,7 +175,8 @@ extension LogLoader {
                 local.spansChanged()
             }
         }
-        // The last synced segment may have had no file yet. A replay must not ignore the entries of the active segment.
+        // `lastSyncedSegment` may name a segment that had no file yet and no longer exists. Lower the value, because a
+        // journal replay would otherwise ignore the entries of the active segment.
         let isAhead = local.manifest.head.lastSyncedSegment > log.active.baseOffset
         if isAhead { local.manifest.edit { $0.lastSyncedSegment = log.active.baseOffset } }
         try local.storeManifestIfPossible(by: isAhead ? .nextFlush : .nextCheckpoint)

@@ -8,7 +8,9 @@ internal import Records
 ///     read the manifest ─▶ finish interrupted operations ─▶ examine the segments ─▶ plan ─▶ execute the plan
 ///         ─▶ restore the offsets, the leader epochs and the producer state
 ///
-/// The `RecoveryPlanner` makes all decisions. No batch is changed or removed before it has returned its plan.
+/// The `RecoveryPlanner` decides which batches the log keeps, and no batch is removed before the planner has returned
+/// its plan. If no other replica can supply a corrupt batch, the loader corrects or replaces the batch itself, and the
+/// log is then loaded again.
 struct LogLoader {
     let log: PartitionLog
     let history: LogCheckpointState
@@ -29,7 +31,7 @@ struct LogLoader {
         let segment: Segment
         let task: SegmentExamination
         var scan: SegmentScan
-        /// The offset at which the loader began to read the batches, or nil if it has trusted them.
+        /// The offset at which the loader began to read the batches, or nil if it opened the segment without a scan.
         var scannedFrom: Offset?
         var corrections: [(patch: BatchHeaderRepair.Patch, offset: Offset)] = []
     }
@@ -101,7 +103,7 @@ struct LogLoader {
         evidence.recoveryPoint =
             manifest == nil && head.isRecoveryPointStale ? .zero : history.recoveryPoint
         evidence.highWatermark = head.isRecoveryPointStale ? .zero : salvage?.highWatermark ?? .zero
-        // A truncation may have lowered the start offset since the checkpoint.
+        // After a truncation, the checkpointed log start offset may be too high, so only the manifest's value counts.
         let isCheckpointValid = head.generation == 0
         evidence.startOffset = max(
             head.startOffset, isCheckpointValid ? history.logStartOffset : .zero)
@@ -214,7 +216,7 @@ struct LogLoader {
         for offsets in plan.missing { try log.insertPlaceholder(for: offsets, now: now) }
         if let cut = plan.cut { log.active.spans = try log.active.spans(upTo: cut) }
         restoreClaims(evidence, plan)
-        // The loss must be durable before the cut removes its evidence.
+        // The manifest must durably record the loss before the truncation removes the damaged bytes that reveal it.
         if plan.loss != nil { try local.storeWithdrawal(by: .now) }
         if let cut = plan.cut {
             try cutLog(at: cut, removing: later, isLoss: plan.loss != nil, evidence)
@@ -232,7 +234,7 @@ struct LogLoader {
             $0.segment.baseOffset > end.segment && $0.task.fileSize ?? 0 > 0
         }
         let last = examined.last { $0.segment.baseOffset == end.segment }
-        // Nothing proves that a corrupt last batch was ever synced.
+        // A corrupt last batch is removed like a torn write, unless there is evidence that the batch was synced.
         if later == 0, loss.provenEnd <= end.offset, let last, let size = last.task.fileSize,
             try BatchSearch(file: try last.segment.file(), end: size).firstValidBatch(
                 from: end.position) == nil
@@ -250,7 +252,7 @@ struct LogLoader {
     private func restoreClaims(_ evidence: RecoveryEvidence, _ plan: RecoveryPlan) {
         let (stored, end) = (evidence.manifest, log.active.spans.end)
         log.loss = plan.loss?.merged(with: local.manifest.head.loss) ?? local.manifest.head.loss
-        // Only a replica that a broker loads at startup has an owner that compares its gaps with other replicas.
+        // Only the logs that a broker loads at startup are compared with other replicas. Other logs accept their gaps.
         let unconfirmed = salvage?.repairsSegments == true ? plan.unconfirmedOffsets : nil
         local.unconfirmedOffsets = local.manifest.head.unconfirmedOffsets ?? unconfirmed
         local.manifest.edit { head in

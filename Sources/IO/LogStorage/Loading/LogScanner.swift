@@ -16,7 +16,7 @@ struct LogScanner {
     /// The leader epoch of the preceding batch, if it is known.
     private var epoch = LeaderEpoch.none
 
-    /// The header corrections that the CRC or the manifest proves, and the offsets of their batches.
+    /// The header corrections that follow from the CRC or from the manifest, and the offsets of their batches.
     private(set) var corrections: [(patch: BatchHeaderRepair.Patch, offset: Offset)] = []
     /// A description of the first invalid batch.
     private(set) var firstFault: String?
@@ -51,7 +51,7 @@ struct LogScanner {
             }
             break
         }
-        // The file may be shorter than its claims.
+        // The file may be shorter than the manifest claims, so end the spans where the scan has ended.
         segment.spans.truncate(to: point, removedDigest: nil)
         scan.end = point
         return scan
@@ -75,7 +75,7 @@ struct LogScanner {
         }
     }
 
-    /// Returns true if a batch with a valid CRC has the base offset and the leader epoch that its place requires.
+    /// Returns true if a batch with a valid CRC has a base offset and a leader epoch that are valid at its position.
     private func isInPlace(_ header: RecordBatchHeader) throws(LogError) -> Bool {
         guard header.baseOffset >= point.offset, isWithinSegment(header.nextOffset) else {
             return false
@@ -89,7 +89,7 @@ struct LogScanner {
         }
         guard header.partitionLeaderEpoch >= epoch else { return false }
         guard header.baseOffset > point.offset else { return true }
-        // A raised base offset looks like a gap, but then the batch overlaps its successor.
+        // A base offset that corruption has raised looks like a valid gap, but the batch then overlaps its successor.
         let following = try search.validHeader(at: point.position + header.sizeInBytes)
         return (claim != nil || header.nextOffset <= task.gapEnd)
             && header.nextOffset <= following?.baseOffset ?? header.nextOffset
@@ -107,7 +107,7 @@ struct LogScanner {
     // MARK: Invalid batches
 
     private enum Fault {
-        /// The valid batches or the known offsets continue at this point.
+        /// The segment is corrupt up to this point, whose position and offset are known. The scan continues there.
         case damage(upTo: LogPoint)
         /// The segment ends here.
         case remainder(SegmentScan.Remainder)
@@ -126,7 +126,7 @@ struct LogScanner {
         return try assessInvalidBytes(claim)
     }
 
-    /// Returns the end of damage at a position and an offset, or nil if these values contradict the segment or `claim`.
+    /// Returns damage that ends at `position` and `offset`, or nil if these values contradict the segment or `claim`.
     private func damage(upTo position: Int, _ offset: Offset, _ claim: LocatedSpan?) -> Fault? {
         guard offset > point.offset, isWithinSegment(offset),
             position <= claim?.end.position ?? position,
@@ -142,7 +142,7 @@ struct LogScanner {
         return damage(upTo: claim.end.position, claim.end.offset, claim)
     }
 
-    /// Assesses a batch whose CRC is valid, so that only its base offset or its leader epoch can be wrong.
+    /// Assesses an invalid batch whose CRC is valid. Only its base offset or its leader epoch can be corrupt.
     private mutating func assessMisplaced(
         _ header: RecordBatchHeader, _ claim: LocatedSpan?
     ) throws(LogError) -> Fault {
@@ -172,7 +172,8 @@ struct LogScanner {
             }
             return fault
         }
-        // The manifest permits each gap before its batch is acknowledged.
+        // A gap is recorded in the manifest before the batch after the gap is acknowledged. A batch after an unrecorded
+        // gap was therefore never acknowledged, and counts as a torn write.
         if claim == nil, header.baseOffset > point.offset, header.nextOffset > task.gapEnd,
             header.nextOffset <= followingOffset ?? header.nextOffset
         {

@@ -69,8 +69,8 @@ struct FlushState {
     /// Counts file creations, renames and removals in the log's directory. `directorySynced` counts the durable ones.
     var directoryChanges = 0
     var directorySynced = 0
-    /// The recent changes of the manifest's start offset: the number of the write that stores each change, and the log
-    /// start offset before that change.
+    /// The recent changes of the manifest's start offset. Each element has the sequence number of the manifest write
+    /// that stores the change, and the log start offset before the change.
     var logStartChanges: [(write: UInt64, previous: Offset)] = []
     /// The error of a manifest write that its caller could not report. The next checkpoint throws it.
     var manifestFailure: LogError?

@@ -1,6 +1,6 @@
 public import Model
 
-/// A summary of what was found and repaired while a log was opened, for the server log. No decision depends on it.
+/// A summary of what was found and repaired while a log was opened. It mainly serves the server log.
 public struct LogRecoveryReport: Hashable, Sendable {
     /// True if log recovery ran.
     public var wasRecovered = false
@@ -16,7 +16,8 @@ public struct LogRecoveryReport: Hashable, Sendable {
     public var setAside: [SetAsideEntry] = []
     /// The number of segments that were removed because they followed a truncation point or an offset gap.
     public var segmentsRemoved = 0
-    /// A description of the damage that the manifest had. Recovery has then adopted the affected segments.
+    /// A description of the manifest's damage, or nil if it had none. Recovery accepts the segments that a damaged
+    /// manifest no longer describes.
     public var manifestDamage: String?
     /// The decisions that the recovery planner has made.
     public var branches: Set<RecoveryBranch> = []

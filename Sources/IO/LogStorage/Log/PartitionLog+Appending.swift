@@ -137,7 +137,8 @@ extension PartitionLog {
                 try write(bytes[written..<written + runBytes], headers[run])
                 written += runBytes
                 try roll(before: header, now: now)
-                // A roll may flush the log, and the first flush after a truncation withdraws unused permissions.
+                // Permit the gap again. A roll may flush the log, and the first flush after a truncation removes the
+                // manifest's permission for gaps above the log end offset.
                 if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }
                 run = index..<index
                 runBytes = 0

@@ -18,9 +18,9 @@ extension PartitionLog {
         _ rules: CleanerConfig, lastStableOffset: Offset, now: Timestamp
     ) throws(LogError) -> LogToClean? {
         try checkOpen()
-        // Without its abort marker, an aborted record would replace a committed record.
+        // Damage may hide an abort marker. Compaction could then keep an aborted record instead of a committed record.
         guard health.intactEnd == nil else { return nil }
-        // Compaction also reads the batches below the log start offset, whose damage the health value omits.
+        // Compaction also reads the batches below the log start offset, and `health` omits the damage in those batches.
         let oldest = segments[...segmentIndex(for: logStartOffset)]
         guard oldest.allSatisfy({ !$0.isMissing && $0.damage.isEmpty }) else { return nil }
         let first = cleanedUpTo > logEndOffset ? logStartOffset : max(cleanedUpTo, logStartOffset)

@@ -49,7 +49,7 @@ extension PartitionLog {
         local.spansChanged(in: segment.offsets)
     }
 
-    /// Forgets the damage that `scan.repairHeader` has removed. Blocks on disk I/O.
+    /// Removes the damaged ranges that `scan.repairHeader` has repaired from the log's health. Blocks on disk I/O.
     public func headerRepaired(_ scan: SegmentIntegrityScan, now: Timestamp) throws(LogError) {
         guard !isClosed, let segment = segment(of: scan), !segment.damage.isEmpty else { return }
         for damage in segment.damage
@@ -88,8 +88,8 @@ extension PartitionLog {
                 indexInterval: configuration.indexIntervalBytes, on: fileSystem))
     }
 
-    /// Starts a repair. The manifest must first claim the whole log, so that it lists each loss and its synced point is
-    /// not in a segment that the repair replaces. Blocks briefly on disk I/O.
+    /// Starts a repair. This method first flushes the log and stores the manifest, so that the manifest lists all
+    /// missing records and its synced point is not in a segment that the repair replaces. Blocks briefly on disk I/O.
     func beginJob(_ task: any SegmentRewriteTask) throws(LogError) -> SegmentRewriteJob {
         try complete(prepareFlush())
         try local.storeManifest(by: .now)

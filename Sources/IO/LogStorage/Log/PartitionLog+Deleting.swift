@@ -83,7 +83,8 @@ extension PartitionLog {
         guard count > 0 else { return nil }
         precondition(count < segments.count, "the active segment cannot be deleted")
         let pathsToSync = try prepareRemoval(before: segments[count])
-        // A restarted tiered log would otherwise assume that the deleted records are in tiered storage.
+        // Advance the manifest's start offset. After a restart, a tiered log would otherwise assume that the deleted
+        // records are in tiered storage.
         let start = min(earliestOffset, segments[count].baseOffset)
         local.manifest.edit { $0.startOffset = max($0.startOffset, start) }
         let removed = try local.removeFirstSegments(count)

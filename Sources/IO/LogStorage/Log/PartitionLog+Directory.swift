@@ -23,7 +23,8 @@ extension PartitionLog {
             flushState.isTopicIDUnsynced = true
             flushState.directoryChanges += 1
         }
-        // Recovery treats a hole in a metadata log without a manifest as damage.
+        // The metadata log needs a durable manifest at once. Without a manifest, recovery would treat the writes that a
+        // power failure has lost as damage.
         try local.storeManifest(by: partition == .metadata ? .now : .nextFlush)
         state = .present(hasMetadata: true)
     }
@@ -86,7 +87,8 @@ extension PartitionLog {
     }
 
     private func stopBackgroundWork() throws(LogError) {
-        // The round that syncs the journaled batches cannot find the renamed directory, which may have a new segment.
+        // Sync the directory now, because it may have a new segment file. The journal's next round syncs this log's
+        // files, but cannot find the directory after the rename.
         if flushState.journal.hasUnsyncedCommits,
             flushState.directorySynced < flushState.directoryChanges
         {

@@ -4,16 +4,17 @@ internal import Records
 
 /// The handling of leader epochs at the end of the log that exceed the epoch in the cluster metadata (decision 0300).
 ///
-/// After a power failure, the manifest may not describe the last batches, and recovery cannot detect a raised epoch in
-/// them. Such an epoch is either corrupt, or real because the metadata has gone back to an earlier state. An epoch that
-/// the manifest or the leader epoch checkpoint listed at startup is real.
+/// After a power failure, the manifest may not describe the last batches, so recovery cannot detect that corruption has
+/// raised their leader epoch. An epoch above the epoch in the metadata is either corrupt, or valid because the metadata
+/// was restored to an earlier state. An epoch is always valid if the manifest or the leader epoch checkpoint listed it
+/// at startup.
 extension PartitionLog {
     /// The maximum number of batches whose epochs are repaired.
     private static let repairedEpochsMax = 64
     /// Lowers the corrupt leader epochs of the log's last batches to at most `current`. Returns true after a repair.
     ///
-    /// Lowering a real epoch could hide a divergence from other replicas, so call this only for a partition that has no
-    /// other replica.
+    /// Lowering a valid epoch could hide a divergence from other replicas, so call this only for a partition that has
+    /// no other replica.
     public func repairLeaderEpochs(above current: LeaderEpoch) throws(LogError)
         -> Bool
     {
@@ -75,12 +76,12 @@ extension PartitionLog {
         return epochs.entries.first { $0.epoch > current && $0.startOffset < logEndOffset }
     }
 
-    /// Returns true if only the batch headers that recovery has read show this epoch.
+    /// Returns true if recovery has found this epoch only in batch headers, and not in the manifest or the checkpoint.
     private func isUnconfirmed(_ entry: LeaderEpochCache.Entry) -> Bool {
         unconfirmedEpochs.contains(entry)
     }
 
-    /// Returns the batches from `offset` on, or nil if there are more than flipped bits can explain.
+    /// Returns the batches from `offset` on. Returns nil if there are none, or too many for flipped bits to explain.
     private func lastBatches(
         from offset: Offset
     ) throws(LogError) -> [(segment: Segment, position: Int, header: RecordBatchHeader)]? {

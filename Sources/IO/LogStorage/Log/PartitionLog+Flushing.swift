@@ -29,8 +29,9 @@ extension PartitionLog {
         }
         if let failure = flushState.manifestFailure { throw failure }
         local.manifest.checkPresence()
-        // The snapshots of the metadata log determine its start offset. A log with unconfirmed gaps may have lost its
-        // first segment, so its manifest keeps the earlier start offset.
+        // Update the manifest's start offset, with two exceptions. The start offset of the metadata log follows from
+        // its snapshots. A log with unconfirmed gaps may have lost its first segment, and only the earlier start offset
+        // shows that.
         if partition != .metadata, !needsGapConfirmation {
             local.manifest.edit { $0.startOffset = earliestOffset }
         }
@@ -87,7 +88,7 @@ extension PartitionLog {
         do throws(LogError) {
             try write()
         } catch {
-            // The directory is renamed shortly before the log is closed.
+            // A missing file is not a failure, because a log's directory is renamed shortly before the log is closed.
             if !error.isNotFound { flushState.manifestFailure = error }
         }
     }

@@ -23,8 +23,8 @@ public struct JournalMark: Sendable {
 /// A journaled commit advances the durable offset, but leaves the segment files unsynced. The journal may release the
 /// commit's entries once a later flush has synced those files.
 extension PartitionLog {
-    /// True if only a flush can make the log's changes durable. Replay can restore batches, but replay needs a
-    /// durable directory and manifest, and cannot repeat a truncation.
+    /// True if the log has changes that the journal cannot make durable. A journal replay restores only batches. It
+    /// needs a durable directory and a durable manifest, and it cannot repeat a truncation.
     private var needsFlush: Bool {
         let progress = flushState.journal
         return flushState.isTruncationUnsynced || flushState.isTopicIDUnsynced
@@ -110,13 +110,14 @@ extension PartitionLog {
         JournalMark(commitCount: flushState.journal.current.commits)
     }
 
-    /// Returns true if the segment files have synced all batches of the commits up to `mark`.
+    /// Returns true if the batches of all commits up to `mark` have been synced in their segment files.
     public func isSynced(upTo mark: JournalMark) -> Bool {
         flushState.journal.synced.commits >= mark.commitCount
     }
 
     /// Returns the flush after which the journal may release the commits up to `mark`. Returns nil if no flush is
-    /// needed, or if the log could not be closed. The flush also works after the log's directory was renamed.
+    /// needed, or if the log was closed without keeping its unsynced files open. The flush also works after the log's
+    /// directory was renamed.
     public func prepareRelease(upTo mark: JournalMark) -> FlushRequest? {
         guard !isSynced(upTo: mark) else { return nil }
         guard isClosed else { return prepareFlush() }

@@ -52,7 +52,8 @@ extension PartitionLog {
         try local.storeManifestIfPossible(by: .now)
     }
 
-    /// Gives a complete copy of `source` the same loss. The next flush makes it durable.
+    /// Copies the `loss` of `source` to this log, which must be a complete copy of `source`. The next flush makes the
+    /// change durable.
     public func inheritLoss(of source: PartitionLog) throws(LogError) {
         guard loss != source.loss else { return }
         loss = source.loss
@@ -63,7 +64,8 @@ extension PartitionLog {
     /// Blocks briefly on disk I/O.
     public func clearRefetchOffset() throws(LogError) {
         guard loss?.refetchOffset != nil else { return }
-        // A power failure must not undo the truncation once the offset is gone.
+        // Make the truncation durable first. A power failure could otherwise restore the unreliable records after the
+        // refetch offset has been cleared.
         try complete(prepareFlush())
         loss?.refetchOffset = nil
         try local.storeWithdrawal(by: .now)
@@ -95,7 +97,7 @@ extension PartitionLog {
 
     // MARK: The start offset
 
-    /// The `earliestOffset` that a crash cannot lower, as far as `persistLogStart` has requested.
+    /// The value of `earliestOffset` without the changes that `persistLogStart` has recorded but no flush has synced.
     public var durableLogStartOffset: Offset {
         guard !flushState.logStartChanges.isEmpty else { return earliestOffset }
         let synced = local.manifest.syncedWrite
@@ -146,8 +148,9 @@ extension PartitionLog {
 
     /// Permits an offset gap before the batch that ends at `end`. Call this before the batch is written.
     ///
-    /// The flush of the batch makes the permission durable. Only the log's first gap blocks on disk I/O, so that
-    /// recovery can treat any gap as damage in a log without such a permission.
+    /// The manifest records the permission, and the flush of the batch makes it durable. The permission for a log's
+    /// first gap is synced at once, which blocks on disk I/O. Recovery can therefore treat every gap as damage in a log
+    /// whose manifest permits no gap.
     func permitGap(beforeBatchEndingAt end: Offset) throws(LogError) {
         try ensureFilesExist()
         let previous = local.manifest.head.gapEnd
@@ -160,8 +163,8 @@ extension PartitionLog {
         }
     }
 
-    /// Withdraws the permissions for gaps above the log end, so that they cannot hide damage in new batches. The
-    /// removal of the old batches must be durable.
+    /// Removes the manifest's permission for gaps above the log end offset, so that the permission cannot hide damage
+    /// in new batches. Call this only after the truncation of the old batches is durable.
     func limitGapsToLogEnd() {
         local.manifest.edit { head in
             (head.gapEnd, head.unlistedEnd) = (
@@ -179,7 +182,7 @@ extension PartitionLog {
             base > logEndOffset || !local.manifest.isDurable
                 || head.unlistedEnd >= base && active.size > 0
         else { return }
-        // Every gap below `unlistedEnd` is accepted, so the batches below that offset must be durable.
+        // Recovery accepts every gap below `unlistedEnd`, and would overlook lost batches there. Sync those batches.
         if head.unlistedEnd >= base { try complete(prepareFlush()) }
         if base > logEndOffset { local.manifest.edit { $0.unlistedEnd = base } }
         try local.storeManifestIfPossible(by: .now)

@@ -111,8 +111,9 @@ extension PartitionLog {
         throw .file(FileError(.failed, operation: "stat", path: active.path(.log), reason: reason))
     }
 
-    /// Makes a follower fetch the log again from the first missing records that the producer state was replayed
-    /// across. Without a later snapshot, the state of the log's transactions is unreliable.
+    /// Marks the log for a refetch if the replay of the producer state has skipped missing records, and the log has
+    /// transactional producers. The state of the transactions is then unreliable, so a follower fetches the log again
+    /// from the first skipped offset.
     ///
     /// - Parameter limit: The highest offset from which the replay was allowed to start.
     func refetchIfTransactionsAreUnknown(snapshotLimit limit: Offset) throws(LogError) {

@@ -116,7 +116,7 @@ extension PartitionLog {
         precondition(
             producers.mapEndOffset == end, "the producer state must be at the log end offset")
         flushState.bytesSinceSnapshot = 0
-        // The state lacks the corrupt batches until they are repaired.
+        // Take no snapshot while the log has corrupt batches, because the producer state does not include them.
         guard snapshots.last ?? .none < end, !lacksProducerState,
             !health.damagedRanges.contains(where: { $0.cause == .corrupt })
         else { return }

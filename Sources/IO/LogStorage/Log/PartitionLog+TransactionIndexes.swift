@@ -28,7 +28,7 @@ extension PartitionLog {
             var table = try producerState(before: segment, from: earlier, now: now)
             let aborted = try replay(segment, into: &table)
             earlier = table
-            // A damaged segment keeps its digests, so that the next startup finds the damage again.
+            // Keep the digests of a damaged segment, so that the next startup sees a mismatch and finds the damage.
             if segment.damage.isEmpty { segment.spans.setAborted(aborted) }
             if isValid, try segment.transactionIndex.transactions() == aborted { continue }
             try segment.transactionIndex.replace(with: aborted)
@@ -49,7 +49,7 @@ extension PartitionLog {
         return table
     }
 
-    /// Finds the transactions whose markers may be in the corrupt ranges.
+    /// Sets the `firstUndecidedOffset` of each corrupt range from the transactions that are open at its start.
     func findUndecidedOffsets(now: Timestamp) throws(LogError) {
         for segment in segments {
             for (index, damage) in segment.damage.enumerated() {
@@ -94,7 +94,7 @@ extension PartitionLog {
         _ segment: Segment, into table: inout ProducerStateTable
     ) throws(LogError) -> [AbortedTransaction] {
         guard segment.size > 0 else { return [] }
-        // The file of the active segment may have writes that the next flush must sync.
+        // Keep the active segment's file open, because it may have writes that the next flush must sync.
         defer { if segment !== active { segment.release() } }
         var aborted: [AbortedTransaction] = []
         try forEachBatch(of: segment, from: table.mapEndOffset, upTo: segment.nextOffset) {

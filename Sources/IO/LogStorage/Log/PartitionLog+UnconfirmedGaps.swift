@@ -10,7 +10,8 @@ extension PartitionLog {
     var unconfirmedGaps: [Range<Offset>] {
         guard let offsets = local.unconfirmedOffsets else { return [] }
         var gaps: [Range<Offset>] = []
-        // Retention and DeleteRecords end the doubt about the start by raising the log start offset above the gap.
+        // The gap before the first segment no longer counts once retention or DeleteRecords has advanced the log start
+        // offset past it.
         let first = segments[0].baseOffset
         if remoteStartOffset == nil, logStartOffset == first, offsets.lowerBound < first,
             first <= offsets.upperBound, local.manifest.head.startOffset < first
@@ -27,7 +28,7 @@ extension PartitionLog {
         return gaps
     }
 
-    /// Records that the log has lost no records in its remaining gaps.
+    /// Records that the remaining gaps are valid, so that they no longer count as possibly lost segments.
     public func confirmGaps() throws(LogError) {
         guard needsGapConfirmation else { return }
         local.unconfirmedOffsets = nil

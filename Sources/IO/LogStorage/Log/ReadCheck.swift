@@ -5,10 +5,11 @@ internal import Records
 /// The verification of a fetch response's batches, for bytes that are read from disk. Any thread can run it.
 ///
 /// The bytes may arrive in several pieces. The check therefore compares each base offset with the end of the preceding
-/// batch and with the end of the response. The read itself has verified the first batch and the digests.
+/// batch and with the end of the response. `PartitionLog.read` has already verified the offset of the first batch and
+/// the digests of the sparse spans.
 public struct ReadCheck: Sendable {
     public enum Outcome: Hashable, Sendable {
-        /// The complete batches are valid, and have this number of bytes.
+        /// The complete batches are valid. The value is their total size in bytes.
         case valid(Int)
         /// A batch among these offsets is corrupt.
         case corrupt(Range<Offset>)

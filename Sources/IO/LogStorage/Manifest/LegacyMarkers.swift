@@ -1,7 +1,7 @@
 internal import Model
 
-/// The empty files whose names described a log before manifests existed. Recovery converts them when it adopts a log,
-/// and then removes them.
+/// The marker files with which earlier Martlet versions described a log. The files are empty, and their names hold the
+/// values. Recovery converts the values into a manifest, and then removes the files.
 struct LegacyMarkers {
     private static let prefix = ".martlet_"
 

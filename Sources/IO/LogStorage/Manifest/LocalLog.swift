@@ -12,13 +12,14 @@ final class LocalLog {
 
     /// The segments in ascending order of base offset. The list is never empty, and ends with the active segment.
     var segments: [Segment]
-    /// The last span up to which the segment files are synced. The span in the segment may have grown since.
+    /// The last span up to which the segment files are synced. Later appends may have extended the segment's own copy
+    /// of this span.
     var syncedSpan: LogSpan
     /// The loss that the manifest stores.
     var loss: ReplicaHealth.Loss? {
         didSet { manifest.edit { $0.loss = loss } }
     }
-    /// The offsets with unconfirmed gaps that the manifest stores.
+    /// The offset range that contains unconfirmed gaps. The manifest stores this value.
     var unconfirmedOffsets: Range<Offset>? {
         didSet { manifest.edit { $0.unconfirmedOffsets = unconfirmedOffsets } }
     }
@@ -60,7 +61,7 @@ final class LocalLog {
         manifest.claim(upTo: syncedSpan) { spans(after: $0, before: syncedSpan.end) }
     }
 
-    /// Writes the head with the current claims and all edits. Returns the number of the write.
+    /// Writes the head with the current claims and all edits. Returns the sequence number of the write.
     @discardableResult
     func storeManifest(by deadline: ManifestFile.Deadline) throws(LogError) -> UInt64 {
         try manifest.store(by: deadline, claim: claim)
@@ -98,19 +99,20 @@ final class LocalLog {
         manifest.syncCompleted(request, claim: claim)
     }
 
-    /// Updates the claims after segments were replaced or lost, or have received other spans. The next flush stores the
-    /// claims.
+    /// Updates the claims after segments were replaced or lost, or after their spans have changed. The next flush
+    /// stores the claims.
     ///
     /// - Parameter offsets: The offsets of the segments whose files have changed, if any.
     func spansChanged(in offsets: Range<Offset>? = nil) {
         if offsets?.contains(syncedSpan.end.segment) == true {
-            // These segments were synced as a whole, or have no bytes beyond the previous claim.
+            // Move the synced point past the changed segments. Each of them was either synced completely, or has no
+            // bytes beyond the previous claim.
             let later = segments.first { $0.baseOffset > syncedSpan.end.segment && !$0.isMissing }
             syncedSpan = later.map { LogSpan(emptyAt: $0.baseOffset) } ?? active.spans.last
         }
         manifest.abandonBody(isOutdated: true)
         manifest.editSpans { manifest in
-            // The spans of one segment must not come partly from the outdated body.
+            // Take all spans of the body's last segment from memory, so that old and new spans are not mixed.
             let segment = manifest.bodyEnd?.segment
             manifest.removeBodySpans { $0.end.segment == segment }
             claim(in: &manifest)

@@ -6,8 +6,8 @@ internal import Synchronization
 /// The manifest of one log, and the file that stores it (decision 0300).
 ///
 /// The file starts with the head, which is a `ProtectedBlock` and is overwritten in place. A new body is written to an
-/// unused part of the file, and the head refers to it only after a sync. The file is opened for each write, so it holds
-/// no descriptor.
+/// unused part of the file, and the head refers to the new body only after a sync. The file is opened for each write,
+/// so this class holds no file descriptor. The writes are numbered in ascending order.
 ///
 /// The log's event loop makes all changes, except that a compaction calls `beginSwap` on its own thread.
 final class ManifestFile: Sendable {
@@ -45,7 +45,8 @@ final class ManifestFile: Sendable {
         var urgent: UInt64 = 0
         /// The number of the write that created the file.
         var created: UInt64 = 0
-        /// The bytes of all bodies to which a durable head may refer, and the write that last changed the reference.
+        /// The byte range of all bodies to which a durable head may refer, which a new body must not overwrite. `since`
+        /// is the number of the write that last changed the head's reference to the body.
         var protected = (bytes: ProtectedBlock.size..<ProtectedBlock.size, since: UInt64(0))
         /// True if the stored body no longer describes the segments.
         var needsBody = false
@@ -138,7 +139,7 @@ final class ManifestFile: Sendable {
             manifest: manifest, damage: isBodyValid ? nil : "the list of segments is invalid")
     }
 
-    /// Notices if the file was removed, so that the next `store` creates it again.
+    /// Checks whether the file was removed. In that case, the next `store` creates the file again.
     func checkPresence() {
         state.withLock { if $0.exists, !fileSystem.exists(path) { $0.forgetFile() } }
     }
@@ -198,8 +199,8 @@ final class ManifestFile: Sendable {
         }
     }
 
-    /// Withdraws all claims by emptying the file. This needs no disk space, even on a copy-on-write file system. The
-    /// next startup adopts the log unless a later `store` succeeds.
+    /// Withdraws all claims by emptying the file. This needs no disk space, even on a copy-on-write file system. Unless
+    /// a later `store` succeeds, the next startup recovers the log without a manifest.
     func discard() throws(LogError) {
         state.withLock { $0.forgetFile() }
         guard fileSystem.exists(path) else { return }
@@ -208,7 +209,8 @@ final class ManifestFile: Sendable {
 
     // MARK: Syncing
 
-    /// Returns what a flush must sync. A checkpoint also syncs the changes that are not urgent.
+    /// Returns the manifest's part of a flush request. A checkpoint syncs all writes. Any other flush syncs the file
+    /// only for a new body, or for a write with the deadline `nextFlush` or `now`.
     func prepareSync(isCheckpoint: Bool) -> SyncRequest {
         state.withLock { state in
             let due = isCheckpoint || state.pending != nil ? state.written : state.urgent
@@ -232,7 +234,7 @@ final class ManifestFile: Sendable {
         state.withLock { $0.didSync(request.write) }
     }
 
-    /// Records that `request` was synced without the segments.
+    /// Records that a sync of only the manifest file has completed `request`.
     func headSynced(_ request: SyncRequest) { state.withLock { $0.didSync(request.write) } }
 
     /// Records that a flush has synced the segments and `request`, and switches to the body that the flush has synced.

@@ -66,8 +66,9 @@ extension Segment {
         }
     }
 
-    /// Like `position(of:)`, but throws if a corrupt base offset has misled the search. Only a consecutive span reveals
-    /// this. The batch is also compared with its successor, unless the successor starts at `bound`.
+    /// Like `position(of:)`, but throws if a corrupt base offset has led the search to the wrong batch. This check is
+    /// possible only in a consecutive span. The batch is also compared with its successor, unless the successor starts
+    /// at `bound`.
     func verifiedPosition(of offset: Offset, below bound: Offset) throws(LogError) -> Int {
         if let known = recents.position(of: offset) ?? hints.position(of: offset) { return known }
         let position = try position(of: offset)
@@ -78,7 +79,7 @@ extension Segment {
     private func verifyBatch(at position: Int, containing offset: Offset, below bound: Offset)
         throws(LogError)
     {
-        // A search that has passed the offset ends in a later span, so the offset selects the span.
+        // Select the span by offset rather than by position, because a search that went wrong can end in a later span.
         let index = spans.all.firstIndexAfter { $0.end.offset > offset }
         guard index < spans.all.count, case .consecutive = spans.all[index].kind else { return }
         let end = spans.all[index].end
@@ -111,7 +112,7 @@ extension Segment {
         var point = LogPoint(segment: baseOffset, position: position, offset: offset)
         point.offset = min(offset, try header(at: position)?.baseOffset ?? offset)
         guard span.epoch == nil else { return point }
-        // No file records a log end offset within an offset gap, so the log must end with the preceding batch.
+        // The log must end with the preceding batch, because a restart could not restore a log end offset within a gap.
         let start = max(
             try offsetIndex.floor(position: position - 1)?.position ?? 0, span.start.position)
         var scanner = BatchScanner(
@@ -151,7 +152,8 @@ extension SegmentSpans {
 }
 
 extension LocatedSpan {
-    /// Returns true if the span is sparse, and its readable batch headers have another digest.
+    /// Returns true if the span is sparse, all its batch headers are readable, and their digest differs from the span's
+    /// digest.
     func hasWrongDigest(in file: any File) throws(LogError) -> Bool {
         guard let digest else { return false }
         return try Self.digest(of: bytes, in: file) ?? digest != digest

@@ -1,6 +1,7 @@
 public import Model
 
-/// The description of what a log must contain (decision 0300).
+/// The description of what a log must contain (decision 0300). The manifest *claims* a part of a segment by listing the
+/// spans of that part. The *synced point* is the end of the last claimed span.
 ///
 /// The manifest claims only synced bytes. The log adds a claim after it has synced the bytes, and withdraws a claim
 /// durably before it changes them. A crash can therefore leave a log with more than its manifest claims, but never with
@@ -24,7 +25,8 @@ public struct LogManifest: Hashable, Sendable {
             if Self.areOrdered(spans) { return }
         }
         dropBody()
-        // The earlier spans of the head's first segment may have been in the body.
+        // The earlier spans of the head's first segment may have been in the dropped body. The head's first span would
+        // then seem to cover their batches too, so it becomes unverified.
         if head.recentSpans[0].end.position > 0 { self.head.recentSpans[0].kind = .unverified }
     }
 

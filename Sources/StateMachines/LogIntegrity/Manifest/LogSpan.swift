@@ -8,7 +8,7 @@ public import Records
 /// span holds the values that verify them.
 public struct LogSpan: Hashable, Sendable {
     public enum Kind: Hashable, Sendable {
-        /// Batches of one leader epoch without an offset gap. The span determines every base offset.
+        /// Batches of one leader epoch without an offset gap. Each base offset therefore follows from the span's start.
         case consecutive(LeaderEpoch)
         /// Batches with offset gaps, and the sum of their `LogSpan.digest(of:)` values.
         case sparse(digest: UInt64)

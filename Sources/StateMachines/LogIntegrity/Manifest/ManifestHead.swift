@@ -39,9 +39,10 @@ public struct ManifestHead: Hashable, Sendable {
     /// The end offset of the last appended batch that follows an offset gap, or zero if there is no such batch. It is
     /// stored before the batch is written, so it also covers batches that no span describes yet.
     public var gapEnd = Offset.zero
-    /// The offset below which all gaps are valid, even if no span describes the batches.
+    /// The offset below which recovery accepts every offset gap, even if no span describes the batches.
     public var unlistedEnd = Offset.zero
-    /// The offsets whose segments a compaction or a repair may have replaced. Their spans are ignored.
+    /// The offsets whose segments a compaction or a repair may have replaced. Recovery ignores the spans of these
+    /// segments.
     public var swapRange: Range<Offset>?
     /// The offsets in which recovery has accepted gaps between segments without a manifest. The value is nil once
     /// another replica has confirmed these gaps.
@@ -65,15 +66,15 @@ public struct ManifestHead: Hashable, Sendable {
     /// The point up to which the segment files are known to have been synced.
     public var syncedPoint: LogPoint { recentSpans[recentSpans.count - 1].end }
 
-    /// The point up to which a replay must ignore the journal's entries. A compaction or a repair may have replaced the
-    /// earlier segments, so the byte positions of these entries are no longer valid.
+    /// The point up to which a journal replay must ignore the entries of this log. A compaction or a repair may have
+    /// replaced the segments before this point, so the byte positions in their entries may no longer be valid.
     public var replayStart: LogPoint {
         syncedPoint.segment < lastSyncedSegment ? LogPoint(startOf: lastSyncedSegment) : syncedPoint
     }
 }
 
-/// The offsets that a log had when its topic was deleted. The checkpoint files forget a deleted log, so its manifest
-/// stores these values until the log is restored.
+/// The offsets that a log had when its topic was deleted. The checkpoint files no longer list a deleted log, so its
+/// manifest stores these values until the log is restored.
 public struct DeletedLogState: Hashable, Sendable {
     public var logStartOffset = Offset.zero
     public var recoveryPoint = Offset.zero

@@ -3,8 +3,8 @@ public import Model
 /// The description of the records that a replica's log has lost. Elections, fetches, repairs, compaction, tiering and
 /// the health reports all use this value.
 public struct ReplicaHealth: Hashable, Sendable {
-    /// The evidence that a log may lack acknowledged records at its end. It is stored in the manifest until the replica
-    /// has a role.
+    /// The evidence that a log may lack acknowledged records at its end. The manifest stores this evidence until the
+    /// replica has caught up with its leader or has become the leader.
     public struct Loss: Hashable, Sendable {
         /// The offset that the log is known to have reached.
         public var provenEnd: Offset
@@ -24,7 +24,7 @@ public struct ReplicaHealth: Hashable, Sendable {
         }
     }
 
-    /// Nil if the log ends with or after the last record that this replica has acknowledged.
+    /// The loss at the end of the log, or nil if the log reaches the last record that this replica has acknowledged.
     public var loss: Loss?
     /// The missing segments and the corrupt batches that recovery has kept, in ascending order. Ranges below the log
     /// start offset are omitted.

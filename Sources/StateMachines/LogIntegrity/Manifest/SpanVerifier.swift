@@ -14,8 +14,8 @@ public struct SpanVerifier: Sendable {
         point = LogPoint(startOf: spans.end.segment)
     }
 
-    /// Returns true if the segment's next batch matches the spans. In a sparse span, only the last batch reveals that a
-    /// batch of the span is wrong.
+    /// Returns true if the segment's next batch matches the spans. The digest of a sparse span is compared at the
+    /// span's last batch, so a corrupt batch in such a span may be detected only there.
     public mutating func accepts(_ batch: RecordBatchHeader) -> Bool {
         guard let span = spans.span(at: point.position), span.permits(batch, at: point) else {
             return false

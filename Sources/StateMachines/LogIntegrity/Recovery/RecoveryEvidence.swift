@@ -13,19 +13,21 @@ public struct RecoveryEvidence: Sendable {
         }
     }
 
-    /// The reaction to damage that valid batches follow.
+    /// The way in which recovery handles missing or corrupt batches.
     public enum DamagePolicy: Hashable, Sendable {
         /// The log keeps its length, and the damage is repaired later. Corrupt batches at the end are removed.
         case keep
         /// The log also keeps the corrupt batches at its end, because no other replica can supply them.
         case keepAll
-        /// The log ends at the first corrupt batch above the recovery point, so that an intact copy is longer.
+        /// The log ends at the first corrupt batch above the recovery point. An intact replica then has a longer log,
+        /// and is preferred in an election.
         case endAtCorruption
         /// The log ends at the first damage or offset gap of any kind, as Raft requires.
         case endAtAnyDamage
     }
 
-    /// The manifest, or nil if the log has no valid manifest. Recovery then adopts the segments as they are.
+    /// The manifest, or nil if the log has no valid manifest. Recovery then *adopts* the segments: it accepts their
+    /// offset gaps, and builds a new manifest from the files.
     public var manifest: LogManifest?
     /// The segment files in ascending order.
     public var files: [SegmentFile]
@@ -39,15 +41,16 @@ public struct RecoveryEvidence: Sendable {
     public var startOffset = Offset.zero
     /// The highest offset that evidence outside the manifest and the checkpoint files proves to have been durable.
     public var durableEnd = Offset.zero
-    /// Not nil if the journal shows that the log may lack acknowledged records. The value is their end offset, or zero
-    /// if that offset is unknown.
+    /// The end offset of the acknowledged records that the log may lack according to the journal. The value is zero if
+    /// that offset is unknown, and nil if the journal shows no loss.
     public var lostEnd: Offset?
     /// The log directories whose journals this startup has replayed, or nil if the log is not opened at startup.
     public var replayedJournals: Set<DirectoryID>?
-    /// True if the log has no valid manifest although this broker has written one. The value is false after Apache
-    /// Kafka has used the log.
+    /// True if the log has no valid manifest although this broker has written a manifest for it. The value is false
+    /// after Apache Kafka has used the log.
     public var isManifestLost = false
-    /// The offsets in which the marker files of an earlier version allow only the gaps in `recordedGaps`.
+    /// The offsets that the marker files of an earlier Martlet version describe. In this range, only the gaps in
+    /// `recordedGaps` are valid.
     public var markedSegments: Range<Offset>?
     public var recordedGaps: [Range<Offset>] = []
 
@@ -70,7 +73,8 @@ public struct SegmentExamination: Hashable, Sendable {
     public let isTrusted: Bool
     /// The offset from which a scan must read the batches.
     public let scanStart: Offset
-    /// A batch beyond the claims may follow an offset gap if the batch ends at or below this offset.
+    /// The limit for offset gaps in the unclaimed part of the segment. A batch there may follow a gap only if the batch
+    /// ends at or below this offset.
     public let gapEnd: Offset
     /// The offset below which invalid bytes cannot be a torn write.
     public let durableEnd: Offset
@@ -90,7 +94,7 @@ public struct SegmentScan: Hashable, Sendable {
     public var end: LogPoint
     /// The corrupt ranges whose offsets are known, in ascending order.
     public var damage: [SegmentDamage]
-    /// Nil if the file ends at `end`.
+    /// The assessment of the bytes after `end`, or nil if the file ends at `end`.
     public var remainder: Remainder?
 
     public init(end: LogPoint, damage: [SegmentDamage] = [], remainder: Remainder? = nil) {

@@ -10,8 +10,8 @@ public struct RecoveryPlan: Hashable, Sendable {
     public var missing: [Range<Offset>] = []
     /// The corrupt ranges that stay in the log until they are repaired, in ascending order.
     public var damage: [SegmentDamage] = []
-    /// The offsets that contain the gaps which no manifest describes. Only another replica can show whether compaction
-    /// has left these gaps, or whether segments were lost.
+    /// The offset range that contains the gaps which no manifest describes. Only a comparison with another replica can
+    /// show whether compaction has left these gaps, or whether segments were lost.
     public var unconfirmedOffsets: Range<Offset>?
     /// The loss at the end of the log, or nil if the log has every record that it may have acknowledged.
     public var loss: ReplicaHealth.Loss?

@@ -45,13 +45,13 @@ public struct RecoveryPlanner: Sendable {
         evidence.wasCleanShutdown && head.map { $0.syncedPoint.offset <= recoveryPoint } != false
     }
 
-    /// True if a hole that valid batches follow counts as damage, even if a power failure can explain it. Without a
-    /// manifest, nothing shows which part of the metadata log was synced.
+    /// True if recovery treats lost bytes in the middle of the log as damage, even if a power failure can explain them.
+    /// This applies to a metadata log without a manifest, because nothing shows which part of that log was synced.
     private var distrustsHoles: Bool { head == nil && evidence.policy == .endAtAnyDamage }
 
     private func examineSegments() -> [SegmentExamination] {
         var files: [(base: Offset, size: Int?)] = evidence.files.map { ($0.baseOffset, $0.size) }
-        // An empty last segment needs no file.
+        // An empty last segment needs no file, so add the segment if only the manifest lists it.
         if let end = head?.syncedPoint, end == LogPoint(startOf: end.segment),
             !files.contains(where: { $0.base == end.segment })
         {
@@ -75,7 +75,8 @@ public struct RecoveryPlanner: Sendable {
         }
     }
 
-    /// Returns true if the manifest has no claim on a segment, although the segment may have valid gaps.
+    /// Returns true if recovery accepts a segment although the manifest does not claim it. Such a segment may have
+    /// valid offset gaps.
     private func isAdopted(_ base: Offset) -> Bool {
         guard let head else { return true }
         guard !claimedRanges.contains(where: { $0.contains(base) }) else { return false }
@@ -140,7 +141,8 @@ public struct RecoveryPlanner: Sendable {
     /// Returns the reasons why a log without visible damage must not be preferred to the other replicas.
     private func doubts(about plan: RecoveryPlan) -> [RecoveryBranch] {
         guard let head else {
-            // Only a clean shutdown writes the current log start offset to the checkpoint file.
+            // Without a manifest, the log start offset comes from the checkpoint file, which may be outdated unless the
+            // shutdown was clean.
             let isSuspect = !evidence.wasCleanShutdown || plan.unconfirmedOffsets != nil
             return evidence.isManifestLost && isSuspect ? [.manifestLost] : []
         }
@@ -173,7 +175,8 @@ public struct RecoveryPlanner: Sendable {
             return
         }
         if first.fileSize == nil || evidence.policy == .endAtAnyDamage {
-            // Without any file the log ends here. Raft itself detects a log that starts after its snapshot.
+            // If no segment file remains, the log ends at the first lost offset. A metadata log needs no action here,
+            // because Raft itself detects a log that starts after its snapshot.
             if first.fileSize == nil { cut(at: LogPoint(startOf: lost), .missingRangeCut, &plan) }
             return
         }
@@ -202,7 +205,8 @@ public struct RecoveryPlanner: Sendable {
         }
         let gap = scan.end.offset..<next
         if let lost = lostOffset(in: gap, after: scan) {
-            // Nothing that was durable follows a hole that a power failure has left.
+            // If the next segment starts above every offset that is known to have been durable, a power failure can
+            // explain the gap. The log then ends before the gap.
             guard next <= provenEnd else {
                 cut(at: scan.end, isCorrupt ? .corruptionCut : .holeCut, &plan)
                 return isCorrupt || distrustsHoles
@@ -215,7 +219,7 @@ public struct RecoveryPlanner: Sendable {
             plan.branches.insert(.missingRangeKept)
         } else if !gap.isEmpty {
             plan.branches.insert(.segmentGapAccepted)
-            // A damaged body leaves the older segments without claims.
+            // If the manifest's body is damaged, the older segments have no claims, so their gaps are unconfirmed.
             let isListed = head != nil && gap.lowerBound >= firstClaimedSegment
             if !isListed, next > evidence.startOffset { plan.addUnconfirmed(gap) }
         }
@@ -248,7 +252,7 @@ public struct RecoveryPlanner: Sendable {
         if let lost = firstLostOffset(in: gap) { return lost }
         let isComplete = claims[scan.end.segment]?.last?.end == scan.end
         if scan.remainder != nil, !isComplete { return gap.lowerBound }
-        // The metadata log has no gaps, except after the leftovers of an interrupted removal.
+        // The metadata log has no valid gaps, except after old segments whose removal a crash has interrupted.
         if evidence.policy == .endAtAnyDamage {
             return gap.upperBound <= firstClaimedSegment ? nil : gap.lowerBound
         }

@@ -29,7 +29,7 @@ public struct GapComparison: Sendable {
     /// - Parameters:
     ///   - gaps: The unconfirmed gaps in ascending order. The other replica's log must start at or before them.
     ///   - isCompacted: True if the topic or the local log is known to be compacted.
-    ///   - committedEnd: An offset that no committed record has reached.
+    ///   - committedEnd: An offset above all committed records. The search for later records ends there.
     public init(gaps: [Range<Offset>], isCompacted: Bool, committedEnd: Offset) {
         self.gaps = gaps
         self.isCompacted = isCompacted
@@ -87,12 +87,12 @@ public struct GapComparison: Sendable {
         var records = try batch.records()
         while let record = try records.next() {
             guard let key = record.key else { continue }
-            // A collision only makes the comparison overlook a key.
+            // A hash collision can only hide a loss. It cannot make the comparison report a false loss.
             let hash = UInt64(key.crc32c(0..<key.count)) << 32 | UInt64(key.count)
             committed[hash] = nil
             for producer in producers { undecided[producer]?[hash] = nil }
             undecided[batch.producerID]?[hash] = nil
-            // Each replica removes a tombstone at its own time.
+            // A missing tombstone is no evidence of a loss, because the replicas remove tombstones at different times.
             guard let gap, record.value != nil else { continue }
             if batch.isTransactional {
                 undecided[batch.producerID, default: [:]][hash] = gap
