@@ -30,7 +30,7 @@ package struct RecoveredMetadata {
     ///   - lostBrokers: The brokers whose replicas are assumed to be lost together with their controllers.
     ///   - survivor: The node on which the quorum is recovered.
     ///   - formerVoters: The voters of the lost quorum. Those that are running may have lost their disks too.
-    ///   - probedBrokers: The brokers that the running brokers know, which `image` may lack.
+    ///   - probedBrokers: The brokers that are listed in the metadata of the running brokers. `image` may lack them.
     /// - Throws: A failure if a counter is too close to its limit.
     package init(
         from image: MetadataImage, end: OffsetAndEpoch, lostBrokers: Set<BrokerID>,
@@ -52,7 +52,8 @@ package struct RecoveredMetadata {
                 records.append(.registerBroker(broker))
             case .partition(let partition):
                 var recovered = try recover(partition, in: image, lostBrokers)
-                // The last known leader is elected if all eligible replicas turn out to have lost their logs.
+                // The last known leader is elected if all eligible replicas have lost their logs. A former voter may
+                // have lost its disk, so the survivor takes its place as the last known leader.
                 if let last = recovered.lastKnownElr?.first, formerVoters.contains(BrokerID(last)),
                     partition.replicas.contains(survivor.rawValue), !lostBrokers.contains(survivor),
                     recovered.eligibleLeaderReplicas?.contains(last) == true,
@@ -101,8 +102,8 @@ package struct RecoveredMetadata {
         let surviving = complete.filter { !lostBrokers.contains(BrokerID($0)) }
         let lastLeader = stored.leader >= 0 ? stored.leader : stored.lastKnownElr?.first
         let isLastLeaderLost = lastLeader.map { lostBrokers.contains(BrokerID($0)) } ?? true
-        // A single remaining replica is the only copy, so it becomes the leader even if it had left the ISR. It may
-        // have left in records that were never committed, for example during the survivor's own controlled shutdown.
+        // A single remaining replica is the only copy, so it becomes the leader even if it had left the ISR. The
+        // metadata record that removed it may be uncommitted, as after the survivor's own controlled shutdown.
         var onlyCopy: Int32?
         if surviving.isEmpty, isLastLeaderLost, let topic = image.topic(TopicID(stored.topicID)) {
             unavailablePartitions.append(TopicPartition(topic.name, stored.partitionID))

@@ -90,7 +90,8 @@ package struct StoredMetadata {
         let snapshot = position
         var validBytes: Int64 = 0
         var logEnd = Offset.zero
-        // A log that differs from the snapshot at the snapshot's end is left over from an interrupted installation.
+        // If the log diverges from the snapshot at the snapshot's end offset, a crash has interrupted the installation
+        // of that snapshot. The later batches of the log are then ignored.
         var isSuperseded = false
         var failure: (any Error)?
         try ReadOnlyLog(in: directory, on: fileSystem).forEachBatch { batch in

@@ -13,7 +13,7 @@ struct FollowerProgress: Equatable, Sendable {
     private var leaderEndAtLastFetch: Offset = .zero
     /// The follower's log start offset, or `.none` before its first fetch.
     var logStart = Offset.none
-    /// The follower's copy of the whole log, until that copy is complete.
+    /// The progress of a follower that copies the whole log from its start, or nil if no such copy is in progress.
     var copy: LogCopy?
     var timer = AcknowledgementTimer()
 

@@ -21,7 +21,8 @@ public struct FollowerReplica: Sendable {
     public private(set) var logEnd: Offset
     /// The offset below which records may be acknowledged to the leader. It is the next fetch offset.
     public private(set) var acknowledgedEnd: Offset
-    /// The copy that began with an empty log in this leader epoch, until that copy is complete.
+    /// The progress of copying the whole log, which began with an empty log in this leader epoch. The value is nil if
+    /// no such copy is in progress.
     private var copy: LogCopy?
 
     public init(

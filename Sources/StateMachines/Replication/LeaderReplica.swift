@@ -142,8 +142,8 @@ public struct LeaderReplica: Sendable {
         followers[index].logStart = logStart
     }
 
-    /// Tracks the copy of a follower that has just fetched. The copy begins with a fetch for an empty log, and ends
-    /// when the follower has reached the high watermark and has a record of this leader epoch.
+    /// Updates the `LogCopy` of a follower that has just fetched. A copy begins when a follower with an empty log
+    /// fetches. The copy ends when the follower has reached the high watermark and has a record of this leader epoch.
     public mutating func trackCopy(of follower: BrokerID, isLogEmpty: Bool, now: Instant) {
         guard let index = followers.firstIndex(where: { $0.id == follower }),
             let end = followers[index].acknowledgedEnd
@@ -359,8 +359,8 @@ public struct LeaderReplica: Sendable {
         followers.first { $0.id == follower }?.acknowledgedEnd
     }
 
-    /// Returns the lowest log start offset among the leader (`own`) and the live followers. Returns `.none` while any
-    /// of those followers has not reported its offset (KIP-107).
+    /// Returns the lowest log start offset among the leader (`own`) and the followers for which `isAlive` is true.
+    /// Returns `.none` while any of those followers has not reported its offset (KIP-107).
     public func lowestLogStart(own: Offset, isAlive: (BrokerID) -> Bool) -> Offset {
         followers.filter { isAlive($0.id) }.reduce(own) { min($0, $1.logStart) }
     }

@@ -33,7 +33,8 @@ struct LogCopy: Equatable, Sendable {
     }
 
     /// Returns true if the follower can rely on the leader's retention of tombstones and transaction markers. The
-    /// follower allows half of the leader's pause, because it learns of each step later than the leader.
+    /// follower tolerates only half as long a pause as the leader, because the follower records each advance of the
+    /// copy later than the leader does.
     func isUninterrupted(deleteRetention: Duration, now: Instant) -> Bool {
         now - advancedAt <= max(Self.pauseMin, deleteRetention) / 2
     }

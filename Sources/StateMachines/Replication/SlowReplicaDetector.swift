@@ -14,9 +14,9 @@ public import Model
 ///
 /// The hold time doubles whenever a location becomes slow again, which limits how often its ISRs change.
 ///
-/// A follower in another rack may be far away on purpose. Unless that follower reports slow syncs, its latency must
-/// therefore also be `outlierFactor` times its own *baseline*, the lowest latency that it has sustained
-/// (decision 0401).
+/// A follower in another rack may have a high latency because of its distance. Unless that follower reports slow syncs,
+/// it is an outlier only if its latency is also `outlierFactor` times its own *baseline*, which is the lowest latency
+/// that it has sustained (decision 0401).
 ///
 /// A disk that blocks writes also blocks the leader's event loop, so all followers seem to be as slow as the leader.
 /// The leader's own latency is therefore also compared with a *reference* latency that another broker has reported.
@@ -154,8 +154,8 @@ public struct SlowReplicaDetector: Sendable {
         references.current[leader] = latency
     }
 
-    /// Treats a follower as slow because it has found, as a leader, that its own disk is slow. The follower would
-    /// otherwise rejoin the ISR right after it has handed the leadership over.
+    /// Treats a follower as slow because its broker has found, in the partitions that it leads, that its own disk is
+    /// slow. The follower would otherwise rejoin the ISR right after it has transferred its leadership.
     public mutating func slowDiskConfirmed(
         at location: ReplicaLocation, path: String, latency: Duration, reference: Duration,
         now: Instant

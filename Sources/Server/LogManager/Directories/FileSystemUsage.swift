@@ -3,7 +3,7 @@ package import Ports
 /// The free bytes and inodes of a file system, and the one rule that decides when either of them is scarce
 /// (decision 0358).
 package struct FileSystemUsage: Equatable, Sendable {
-    /// The scarcity of bytes or inodes. Each level gives up more of the data that the node retains voluntarily.
+    /// The scarcity of bytes or inodes. At each higher level, the node deletes more of the data that it need not keep.
     enum Pressure: Comparable {
         case ample
         /// The node removes the files that it can lose without harm: deleted segments and logs that wait for
@@ -13,11 +13,12 @@ package struct FileSystemUsage: Equatable, Sendable {
         case critical
     }
 
-    /// A resource is critical below a tenth of its total, or below these limits on a large disk. It is low below one
-    /// and a half times that amount.
+    /// The upper limits for the critical threshold. Bytes or inodes are critical if less than a tenth of the total is
+    /// free, and the free amount is also below its limit. They are low below one and a half times that threshold.
     static let criticalBytesMax: Int64 = 4 << 30
     static let criticalInodesMax: Int64 = 100_000
-    /// The free inodes without which a full directory stays full. They suffice for the files of several logs.
+    /// The number of free inodes that a full directory needs before it accepts appends again. This number suffices for
+    /// the files of several logs.
     static let freeInodesMin: Int64 = 32
 
     package let freeBytes: Int64
@@ -38,7 +39,7 @@ package struct FileSystemUsage: Equatable, Sendable {
             ofInodes ?? .ample)
     }
 
-    /// Returns true if `bytes` bytes are free, and the inodes for a few logs in addition to `extraInodes`.
+    /// Returns true if at least `bytes` bytes and `freeInodesMin + extraInodes` inodes are free.
     func hasSpace(for bytes: Int64, extraInodes: Int64 = 0) -> Bool {
         freeBytes >= bytes && inodes?.free ?? .max >= Self.freeInodesMin + extraInodes
     }

@@ -47,8 +47,8 @@ package final class LogDirectoryHandle: Sendable {
         self.background = background
     }
 
-    /// Schedules an fsync of the log directory itself. Calls that are made before the fsync starts are combined into
-    /// one.
+    /// Schedules an fsync of the log directory itself. All calls that are made before the fsync starts share that
+    /// fsync.
     package func scheduleDirectorySync(
         on fileSystem: any FileSystem, failed: @escaping @Sendable (FileError) -> Void
     ) {
@@ -94,7 +94,7 @@ package final class LogDirectoryHandle: Sendable {
     @discardableResult
     package func markFull() -> Bool { !full.exchange(true, ordering: .acquiringAndReleasing) }
 
-    /// Marks the directory as full and releases a step of the reserve, after a write for `purpose` has run out of
+    /// Marks the directory as full and frees a part of the disk reserve, after a write for `purpose` has run out of
     /// space. The caller retries the write later. Returns true if the directory was not full before.
     @discardableResult
     package func ranOutOfSpace(for purpose: DiskReserve.Purpose, log: Log) -> Bool {

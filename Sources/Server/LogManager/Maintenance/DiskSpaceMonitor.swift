@@ -44,14 +44,16 @@ final class DiskSpaceMonitor {
         } else {
             lowCheckCount = 0
         }
-        // A deleted log's files stay open until a round has synced them, and free their space only then.
+        // Start a journal round in each full directory. The files of a deleted log stay open until a round has synced
+        // them, and their space becomes free only when they are closed.
         for handle in online where handle.isFull {
             handle.journal?.requestRound(on: node.world.metadataLoop)
         }
         for handle in online where measuring.insert(handle.id).inserted { measure(handle) }
     }
 
-    /// Opens a journal that found no space at startup. After a failure, the directory keeps syncing its segments.
+    /// Opens a journal that could not be opened at startup because the disk was full. If this attempt fails, commits in
+    /// the directory continue to sync their segments.
     private static func openJournal(of handle: LogDirectoryHandle, _ node: Node) {
         do throws(LogError) {
             try handle.openJournal(node)

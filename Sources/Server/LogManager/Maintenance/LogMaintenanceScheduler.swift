@@ -105,7 +105,8 @@ package final class LogMaintenanceScheduler {
     }
 
     /// Releases the groups of all journals, and then calls `done` with the directories whose journal still has live
-    /// groups. The open logs have already been synced, but a deleted log may still depend on the journal.
+    /// groups. The open logs have already been synced, but the journal may still have the only durable copy of some
+    /// batches of a deleted log.
     private func drainJournals(_ done: @escaping (Set<DirectoryID>) -> Void) {
         let ids = directories.map(\.handle.id)
         let collector = ResultCollector<Bool>(count: ids.count) { areEmpty in
@@ -295,12 +296,12 @@ package final class LogMaintenanceScheduler {
     private func checkpointRecovery() {
         let me = LoopBound(self, on: loop)
         for shard in shards { shard.post { $0.begin(.checkpoints) } }
-        // A round that starts together with the checkpoints needs no syncs of its own. More frequent checkpoints cover
-        // most of each round anyway.
+        // Start a journal round together with the checkpoints, so that both share their syncs. If checkpoints are more
+        // frequent than rounds, they already sync most logs before each round, so no extra round is started.
         if node.configuration.recoveryPointInterval >= JournalState.roundInterval {
             for open in directories { open.handle.journal?.requestRound(on: loop) }
         }
-        // Give the syncs time to finish. A pass that takes longer requests the checkpoint files itself.
+        // Give the syncs time to finish. A checkpoint pass that takes longer requests another write when it ends.
         loop.scheduleTimer(at: loop.now + Self.recoveryPointDelay) {
             me.take().checkpoint(.recoveryPoint)
         }

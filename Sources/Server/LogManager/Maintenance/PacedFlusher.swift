@@ -120,7 +120,7 @@ package final class PacedFlusher {
         directory.flusher.sync([], paths: syncs.flatMap(\.paths), on: loop) { failure in
             let (flusher, partition) = bound.take()
             if failure == nil { for sync in syncs { sync.completed() } }
-            // A manifest that is not found belongs to a renamed log, and no record depends on this sync.
+            // Ignore a missing manifest, because its log was renamed. No record depends on this sync for durability.
             if let failure, failure.kind != .notFound {
                 partition.syncFailed(failure, in: flusher.directory)
             }

@@ -12,7 +12,7 @@ extension Partition {
     /// Returns the report for `request`, or nil if the replica cannot report yet. The controller then repeats its
     /// request in the next heartbeat response.
     package func logEnd(for request: LogEndRequest) -> ReplicaLogEnd? {
-        // The log stops changing only when the replica has applied the leader epoch without a leader.
+        // Wait for the requested leader epoch, which has no leader. Until then, the log can still change.
         guard !isOffline, assigned.leaderEpoch == request.leaderEpoch else { return nil }
         // A replica outside the ELR may have committed records that it has never synced to disk. The controller can
         // elect that replica because of the reported log end offset, so the replica syncs its log before it reports.
@@ -30,7 +30,8 @@ extension Partition {
     /// the log any more complete.
     ///
     /// No checksum covers the base offset and the leader epoch of a batch, so a damaged log can look longer than an
-    /// intact log. The summary therefore ends where the log is unreliable, and before a future leader epoch.
+    /// intact log. The summary therefore ends at the refetch offset, and before any epoch above the current leader
+    /// epoch.
     func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }

@@ -8,14 +8,15 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The component that compares the unconfirmed gaps of an adopted log with other replicas, to find lost segments
-/// (decision 0390). It checks one partition of its shard at a time. Confined to the shard's event loop.
+/// The component that finds lost segments in a log that was recovered without a manifest (decision 0390). It compares
+/// the log's unconfirmed gaps with other replicas, one partition of its shard at a time. Confined to the shard's event
+/// loop.
 ///
 /// A follower fetches from its leader. A leader fetches from all other replicas, and confirms the gaps only if none of
 /// these replicas has the records. A lost gap becomes a missing range, which the scrubber then repairs.
 final class GapChecker {
     private enum Outcome {
-        /// The other replica has no record that the local log must have too.
+        /// The other replica has no record in the gaps that the local log should also have.
         case confirmed
         case lost(Range<Offset>)
         /// The other replica did not return the records that the comparison needs.
@@ -63,7 +64,7 @@ final class GapChecker {
     }
 
     private func enqueue(_ key: PartitionKey) {
-        // Consumers wait only for the topics that are not compacted.
+        // Check the topics without compaction first, because only their consumers are blocked by unconfirmed gaps.
         let isUrgent = replicaManager.partitions[key]?.settings.cleaning == nil
         queue.insert(key, at: isUrgent ? 0 : queue.count)
         guard !isRunning else { return }
@@ -120,7 +121,8 @@ final class GapChecker {
         }
     }
 
-    /// Fetches the offsets of the replica's log, and then compares the gaps that this log covers.
+    /// Fetches the log start offset and the high watermark of `replica`, and then compares the gaps above that log
+    /// start offset.
     private func compare(
         with replica: BrokerID, _ check: Check, _ completion: @escaping (Outcome) -> Void
     ) {
@@ -131,7 +133,8 @@ final class GapChecker {
             }
             let gaps = log.health.unconfirmedGaps.filter { $0.upperBound > other.logStartOffset }
                 .map { max($0.lowerBound, other.logStartOffset)..<$0.upperBound }
-            // A replica outside the ISR may start earlier only because it has missed a deletion.
+            // If an ISR member starts before the local log, the first local segments were lost. A replica outside the
+            // ISR proves nothing, because it may start earlier only because it has missed a deletion.
             if let first = gaps.first, first.upperBound <= log.logStartOffset,
                 partition.assigned.inSyncReplicas.contains(replica)
             {
@@ -178,7 +181,7 @@ final class GapChecker {
         case .lost(let offsets): markMissing(offsets, in: partition)
         case .unknown: break
         }
-        // The next attempt ends the watch if the log needs no further check.
+        // Always schedule another attempt. That attempt removes the partition if its log needs no further check.
         let count = attemptCounts[key] ?? 0
         attemptCounts[key] = count + 1
         schedule(after: Self.retryBackoff.doubled(count, upTo: Self.retryBackoffMax)) {
@@ -188,7 +191,8 @@ final class GapChecker {
     }
 
     private func confirm(_ partition: Partition) {
-        // The manifest may not list a missing range yet, and a restart must find that range again.
+        // Leave the gaps unconfirmed while records are missing. The manifest may not list the missing range yet, and
+        // the check after a restart must then find that range again.
         guard partition.log.health.missingRanges.isEmpty || partition.assigned.replicas.count == 1
         else {
             return

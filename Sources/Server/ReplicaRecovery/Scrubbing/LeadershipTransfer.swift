@@ -90,7 +90,7 @@ final class LeadershipTransfer {
         reader.close()
         if let timer { context.loop.cancelTimer(timer) }
         timer = nil
-        // The replica may be in the middle of becoming a follower.
+        // Defer the completion, because the replica may be in the middle of becoming a follower.
         context.loop.atEndOfIteration { [completion] in completion() }
     }
 }

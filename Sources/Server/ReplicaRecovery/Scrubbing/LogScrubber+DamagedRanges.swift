@@ -7,7 +7,7 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Reports the damaged ranges of a log's health value, and retries their repair until another replica supplies the
+/// Reports the ranges in `ReplicaHealth.damagedRanges`, and retries their repair until another replica supplies the
 /// records or the log start offset passes them (decision 0221).
 extension LogScrubber {
     /// The state of the reports and repairs of one partition's damaged ranges.
@@ -80,7 +80,8 @@ extension LogScrubber {
             partition?.removeCorruptRange(at: start)
         }
         metrics.setCorruptSegments(corruptSegments.count)
-        // A corrupt range is reported once its repair has failed.
+        // Report only the missing ranges here. `watchCorruptRanges` reports a corrupt range after its repair has
+        // failed.
         let lost = damaged.filter { $0.cause == .missing }
         context.node.setAside.setUnrepaired(lost.map(\.offsets), of: key, named: partition?.name)
         guard let partition else { return }

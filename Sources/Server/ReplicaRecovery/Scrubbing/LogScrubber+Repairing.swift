@@ -19,7 +19,7 @@ extension LogScrubber {
         }
         let isFirstReport = corruptSegments.insert(segmentKey(of: run)).inserted
         metrics.setCorruptSegments(corruptSegments.count)
-        // The event `recordsMissing` reports a missing segment.
+        // A missing segment is not logged here, because the event `recordsMissing` reports it.
         if isFirstReport, !run.scan.isMissing {
             logCorruption("segmentCorrupt", run, corruption, corruption.reason)
         }

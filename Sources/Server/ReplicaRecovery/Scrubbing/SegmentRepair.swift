@@ -164,7 +164,8 @@ final class SegmentRepair {
                 repair.partition.storageFailed(.file(error))
             case .failure(let error):
                 if case .unexpectedOffset = error { repair.isLost = true }
-                // The leader epochs that began among missing records may be unknown.
+                // An unexpected epoch can be valid, because the local log may lack the epochs that began among missing
+                // records. A refetch of the whole log can then repair the replica.
                 if case .unexpectedEpoch = error, !repair.partition.log.health.missingRanges.isEmpty
                 {
                     repair.isLost = true

@@ -3,7 +3,8 @@ internal import Model
 internal import Telemetry
 
 extension Log {
-    /// Logs that recovery has found a log incomplete. A log that may well have all records causes no error.
+    /// Logs that recovery has found a log incomplete. If the loss is only suspected and no record is known to be
+    /// missing, the event has the level `info` instead of `error`.
     func incompleteLogFound(_ opened: PartitionLog, _ loss: ReplicaHealth.Loss) {
         let report = opened.recoveryReport
         let doubt = [RecoveryBranch.manifestLost, .journalNotReplayed].first(

@@ -56,7 +56,8 @@ final class StartupJournalReplay: Sendable {
         }
         guard let reserve = directory.reserve else { return try attempt() }
         let recovery = try reserve.withFallback(attempt)
-        // The replay may have used the space that the startup had released for opening the logs.
+        // Free more of the disk reserve, because the replay may have used the space that was freed for opening the
+        // logs.
         if directory.isFull, !recovery.restoredLogs.isEmpty {
             do throws(FileError) { try reserve.releaseForOpeningLogs() } catch {
                 throw .file(error)

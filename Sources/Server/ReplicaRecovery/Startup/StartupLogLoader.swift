@@ -434,7 +434,7 @@ package final class StartupLogLoader: Sendable {
         for (name, path) in contents?.futures ?? [] {
             handle.background.perform { [self] in
                 do throws(LogError) {
-                    // A copy that is not whole is started again.
+                    // A future log needs no salvage policy, because the move starts again if the copy is damaged.
                     let opened = try PartitionLog.open(
                         name, topicID: nil, in: path,
                         newID: LogIdentity(UUID.random { node.world.entropy.next() }),

@@ -23,7 +23,8 @@ extension DeletedLogRestorer {
             restore.step = .finished(.unavailable)
             return
         }
-        // After a crash, the log would be opened with the checkpoint entries of an earlier log of the same name.
+        // Wait until the checkpoint files no longer list an earlier log of the same name. After a crash, the restored
+        // log would otherwise be opened with the checkpoint entries of that earlier log.
         guard !directory.hasStaleCheckpoints(restore.name),
             let entry = directory.deletedLogs.claim(restore.source)
         else {
@@ -136,7 +137,8 @@ extension DeletedLogRestorer {
         }
     }
 
-    /// Finishes a restore once the checkpoint files have the log's offsets, so that a restart needs nothing else.
+    /// Finishes a restore once the checkpoint files have the log's offsets. A restart can then open the log like any
+    /// other log.
     func finishIfCheckpointed(_ restore: Restore, since round: Int) {
         guard let partition = replicaManager.partitions[restore.target],
             !partition.directory.isOffline

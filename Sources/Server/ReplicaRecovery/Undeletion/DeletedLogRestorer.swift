@@ -17,7 +17,7 @@ package final class DeletedLogRestorer: DeletedLogListener {
     final class Restore {
         /// A restore moves through these steps in order, and may skip to `finished` from any of them.
         enum Step {
-            /// The restore waits until all shards have freed the name, and until the log is in the store.
+            /// The restore waits until no shard uses the topic's name, and until the log is in the set-aside store.
             case waiting
             /// The directory's background thread recovers the log, or syncs its move out of the store.
             case working
@@ -170,7 +170,8 @@ package final class DeletedLogRestorer: DeletedLogListener {
         guard !startsEmpty.contains(key) else { return false }
         let deleted = context.image.deletedTopic(owningLogsOf: key.topicID)
         let source = PartitionKey(deleted?.id ?? key.topicID, key.partition)
-        // A renamed topic's old log belongs to another shard, which may not have retained it yet.
+        // If the topic is restored with another topic ID, its old log may belong to another shard. That shard may not
+        // have retained the log yet.
         let mayBeOnOtherShard = source != key && !state.reliesOnData(of: context.nodeID)
         guard mayBeOnOtherShard || replicaManager.storage.deletedLog(source)?.log.hasFiles == true
         else { return false }

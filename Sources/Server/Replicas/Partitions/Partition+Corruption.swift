@@ -88,7 +88,8 @@ extension Partition {
         else {
             return nil
         }
-        // Gaps are normal in a compacted topic, which must stay readable while another replica is down.
+        // Consumers of a compacted topic read past unconfirmed gaps. Gaps are normal in such a topic, and the topic
+        // must stay readable while the replica that could confirm them is down.
         return log.health.firstUnreadableRange(
             from: offset, isReadCommitted: isReadCommitted,
             stopsAtGaps: isConsumer && settings.cleaning == nil)
@@ -99,7 +100,7 @@ extension Partition {
     package func segmentsReplaced(_ removal: SegmentRemoval) {
         replicaManager.maintenance.remove(removal, of: self)
         replicaManager.groupCommit.add(self)
-        // A repair may have loaded the producer state again.
+        // A repair may have reloaded the producer state, which then needs the high watermark again.
         log.highWatermarkAdvanced(to: highWatermark)
     }
 

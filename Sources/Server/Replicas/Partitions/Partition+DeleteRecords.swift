@@ -57,7 +57,8 @@ extension Partition {
         guard offset >= .zero, offset <= highWatermark else {
             return DeleteRecordsResult(error: .offsetOutOfRange)
         }
-        // The records would return if a replica that cannot learn of the deletion became the leader (decision 0350).
+        // Reject the request while an electable replica is down. That replica would miss the deletion, and the deleted
+        // records would reappear if it became the leader (decision 0350).
         guard offset <= log.earliestOffset || !isElectableReplicaDown else {
             return DeleteRecordsResult(error: .notEnoughReplicas)
         }
@@ -85,7 +86,8 @@ extension Partition {
         fetchWatches.fireFollowers()
     }
 
-    /// Repeats a deletion that this leader has missed before an unclean election (decision 0391).
+    /// Advances the log start offset to a follower's higher offset, if this leader may have missed a deletion before
+    /// its unclean election (decision 0391).
     ///
     /// A follower's own retention can also be ahead of the leader's retention. The leader therefore deletes only the
     /// records that it had before the unclean election.

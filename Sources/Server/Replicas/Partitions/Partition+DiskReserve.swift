@@ -13,8 +13,8 @@ extension Partition {
         InternalTopics.contains(name.topic) ? .coordinatorState : .recovery
     }
 
-    /// True if all records of the partition may use the reserve. Tiered storage frees disk space only if it can write
-    /// to its metadata topic.
+    /// True if all records of the partition may use the reserve. This includes the remote log metadata topic, because
+    /// tiered storage can free disk space only if it can write to that topic.
     var isWritableOnFullDisk: Bool {
         InternalTopics.contains(name.topic) || name.topic == .remoteLogMetadataTopic
     }
@@ -38,11 +38,12 @@ extension Partition {
         var batches = RecordBatchSequence(records)
         do throws(RecordBatchError) {
             guard isNeeded, let header = try batches.next()?.header else { return false }
-            // All records of a mirrored log have earlier epochs.
+            // The exception for earlier epochs does not apply to a mirrored log, because all its records have earlier
+            // epochs.
             return header.isControl
                 || !keepsSourceEpochs && header.partitionLeaderEpoch < assigned.leaderEpoch
         } catch {
-            // The append rejects the corrupt batch once the disk has space.
+            // Report no space for now. Once the disk has space, the append rejects the corrupt batch.
             return false
         }
     }

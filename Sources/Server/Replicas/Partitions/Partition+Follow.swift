@@ -21,9 +21,9 @@ extension Partition {
             replicaManager.followerListener?.followerOffsetsChanged(self)
             return
         }
-        // The leader's retention resumes after a quorum recovery is confirmed without this broker. The leader can then
-        // report a divergence above the true offset, so this broker sets its whole log aside (decision 0301).
-        // A replica in the ISR or the ELR has all committed records of the leader, and must keep those records.
+        // If a quorum recovery was confirmed without this broker, the leader's retention has resumed. The leader can
+        // then report a divergence above the true offset, so this broker sets its whole log aside (decision 0301). The
+        // exception is a replica in the ISR or the ELR, which has all committed records and must keep them.
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
         let isElectable = context.image.partition(key).map {
             $0.isr.contains(context.nodeID) || $0.eligibleLeaderReplicas.contains(context.nodeID)

@@ -43,8 +43,8 @@ extension Partition {
         mirror.map { (log.latestEpoch ?? .none).rawValue < $0.topic.failoverEpoch } ?? false
     }
 
-    /// The limit for `read_committed` consumers, compaction and uploads. In a mirrored topic, it excludes every record
-    /// that a failover removes or aborts.
+    /// The limit for `read_committed` consumers, compaction and uploads. In a mirrored topic, this offset excludes
+    /// every record that a failover would remove or abort.
     package var lastStableOffset: Offset {
         let stable = log.lastStableOffset(highWatermark: highWatermark)
         guard let mirror, isMirrored || precedesFailover else { return stable }
@@ -149,8 +149,8 @@ extension Partition {
         return header.nextOffset
     }
 
-    /// Takes the next step of an elected replica that has not become the leader because of the mirror's cut: sets the
-    /// records beyond the cut aside, or starts to lead.
+    /// Continues the election of a replica that could not become the leader because it had records beyond the mirror's
+    /// cut. If such records remain, this method sets them aside. Otherwise the replica becomes the leader.
     package func truncateToCutAndLead() {
         guard role == .idle, assigned.leader == context.nodeID, !isOffline, !isWaitingToLead,
             !isSettingAside, !isSwappingLog, let mirror

@@ -45,7 +45,7 @@ extension Partition {
         if future?.resync != nil { return true }
         let target = future?.directory ?? directory
         guard case .follower(let leader) = role, hasSpaceForCopy(in: target),
-            // The records above the high watermark are copied from the local log.
+            // A resync copies the records above the high watermark from the local log, so they must be intact.
             log.health.damagedRanges.allSatisfy({ $0.offsets.upperBound <= highWatermark })
         else { return false }
         endMove()

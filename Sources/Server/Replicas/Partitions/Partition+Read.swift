@@ -205,7 +205,7 @@ extension Partition {
         _ error: LogError, readingAt offset: Offset, for reader: FetchClient
     ) -> FetchPartitionResult {
         if case .corruptBatch = error {
-            // The client retries while the scrubber repairs the batch, and is rejected once the repair has failed.
+            // Return a retriable error while the scrubber repairs the batch, and a permanent error if the repair fails.
             let known = firstCorruptRange(from: offset)
             if known == nil {
                 replicaManager.corruptionListener?.reportCorruption(in: key, offset..<offset.next)

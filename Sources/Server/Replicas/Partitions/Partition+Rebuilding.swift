@@ -35,11 +35,12 @@ extension Partition {
     func rebuildIfOutdated(before records: SharedBytes, leaderStart: Offset, leaderEnd: Offset)
         throws(LogError) -> Bool
     {
-        // The new copy needs the space, and the leader has just shown that it still serves the records.
+        // Remove the former logs, because the new copy needs their space and the leader still serves the records.
         if !replacedLogs.isEmpty, directory.isFull, !records.isEmpty {
             removeReplacedLogs(below: Offset(.max))
         }
-        // An electable replica that has reached the high watermark has every record that compaction can have removed.
+        // An electable replica that has reached the high watermark cannot have missed a record that compaction has
+        // removed.
         guard !records.isEmpty, log.logEndOffset < leaderEnd || !isElectable else { return false }
         let isCopying = follower?.continueCopy(
             isLogEmpty: log.logStartOffset == log.logEndOffset, deleteRetention: deleteRetention,
@@ -50,7 +51,8 @@ extension Partition {
         guard !isSwappingLog, !isTruncationPending else { return true }
         let start = max(leaderStart, log.earliestOffset)
         var removal = Removal(reason: .logReset, impact: .possiblyCommitted, offset: nil)
-        // Without compaction, the leader may have lost the missing records, and earlier records too.
+        // Only a compacted topic removes the former log after the rebuild. In another topic, the gap may mean that the
+        // leader has lost records, so the former log stays set aside.
         if settings.cleaning != nil, !context.isDeletionHeld {
             removal.replacementEnd = max(leaderEnd, log.logEndOffset)
         }
@@ -67,7 +69,8 @@ extension Partition {
         return true
     }
 
-    /// Removes the former logs that the records below `end` have replaced. Those logs can contain deleted records.
+    /// Removes the former logs whose new copy is complete at `end`. They are not kept, because they can contain records
+    /// that have since been deleted.
     func removeReplacedLogs(below end: Offset) {
         for replaced in replacedLogs where replaced.end <= end {
             discard(replaced.task, in: replaced.directory)

@@ -6,7 +6,7 @@ extension Partition {
     package enum RoleKind: Equatable {
         case leader
         case follower(of: BrokerID)
-        /// The partition has no leader, the log is offline, or the elected leader still checks its remote segments.
+        /// The partition has no leader, the log is offline, or this replica was elected but cannot lead yet.
         case idle
     }
 
@@ -38,7 +38,7 @@ extension Partition {
         get { if case .leader(let state) = roleState { state } else { nil } }
         _modify {
             var state = leader
-            // The payload leaves the enum while it changes, so that its arrays are not copied.
+            // Move the state out of the enum during the change, so that copy-on-write does not copy its arrays.
             if let state { roleState = .idle(highWatermark: state.highWatermark) }
             defer { if let state { roleState = .leader(state) } }
             yield &state
@@ -50,7 +50,7 @@ extension Partition {
         get { if case .follower(let state) = roleState { state } else { nil } }
         _modify {
             var state = follower
-            // The payload leaves the enum while it changes, so that its arrays are not copied.
+            // Move the state out of the enum during the change, so that copy-on-write does not copy its arrays.
             if let state { roleState = .idle(highWatermark: state.highWatermark) }
             defer { if let state { roleState = .follower(state) } }
             yield &state

@@ -21,7 +21,8 @@ extension Partition {
         let impact: SetAsideImpact?
         /// The first offset to remove, or nil if the whole log is removed.
         let offset: Offset?
-        /// The log end offset at which a new copy replaces the records. Nil if the records stay until they expire.
+        /// The log end offset at which a rebuilt log has replaced the records, so that their set-aside entry is
+        /// removed. If the value is nil, the entry stays until it expires.
         var replacementEnd: Offset?
 
         fileprivate func tail(of log: PartitionLog) throws(LogError) -> LogTail? {
@@ -115,8 +116,8 @@ extension Partition {
         guard context.isDeletionHeld else {
             return context.node.setAside.isEnabled ? removal.impact : nil
         }
-        // The assessment assumes that the leader was elected from a current ISR. An outdated ISR can name a replica
-        // that lacks committed records.
+        // During the deletion hold, raise the impact. The assessment assumes that the leader was elected from a current
+        // ISR, but a recovered quorum may have an outdated ISR with a replica that lacks committed records.
         return removal.impact == nil ? .possiblyCommitted : .committed
     }
 
@@ -176,7 +177,8 @@ extension Partition {
         }
     }
 
-    /// Prepares a log that recovery has verified for the role in `state`. A leader keeps the gaps in its log.
+    /// Prepares a log that recovery has verified for the role in `state`. A leader keeps its unreliable records,
+    /// because it cannot fetch them again.
     func prepareRecoveredLog(for state: ReplicaAssignmentState) {
         do throws(LogError) {
             let isOnlyReplica = state.replicas == [context.nodeID]

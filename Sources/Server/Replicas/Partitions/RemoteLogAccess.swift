@@ -62,8 +62,8 @@ package struct RemoteReadRequest: Sendable {
     package var minOneBatch = true
     /// True if the result must list the aborted transactions.
     package var isReadCommitted = false
-    /// False while the fetch may still find records in its other partitions. Such a read does not displace the unread
-    /// records of other partitions from the cache.
+    /// False for the first read of a fetch, which may still find records in its other partitions. A first read does not
+    /// evict the unread records of other partitions from the cache.
     package var hasWaited = true
 
     package init(_ offsets: Range<Offset>, maxBytes: Int) {

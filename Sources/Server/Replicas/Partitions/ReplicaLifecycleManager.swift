@@ -300,7 +300,8 @@ package final class ReplicaLifecycleManager {
             partition.directory.markCheckpointsStale(partition.name)
             context.controlPlane?.run { $0.requestCheckpoints() }
         }
-        // Outdated metadata can show a topic as deleted although the topic was undeleted and has received records.
+        // Keep the log as a stray log during the deletion hold. Outdated metadata can show a topic as deleted although
+        // the topic was undeleted and has received records.
         if !(isStray && isHeld), replicaManager.deletedLogListener?.retain(partition) == true {
             return
         }

@@ -29,7 +29,7 @@ package protocol FollowerListener: AnyObject {
 package protocol CorruptionListener: AnyObject {
     /// Called when a read has found corrupt data in `range`.
     func reportCorruption(in key: PartitionKey, _ range: Range<Offset>)
-    /// Called when the log may have missing records that can be repaired now.
+    /// Called when the log may have missing or corrupt records that can be repaired now.
     func watchDamagedRanges(of key: PartitionKey)
     /// Called after a corrupt range has been marked as unrepaired.
     func watchCorruptRanges(of key: PartitionKey)

@@ -139,7 +139,7 @@ package final class ReplicaManager {
             failDirectory(partition.directory, error, partition.name)
             return
         }
-        // An append that was rejected because the directory is full has not tried to write.
+        // Free no reserve for an append that was rejected in advance, because that append has not tried to write.
         guard error != partition.directory.noSpace,
             partition.directory.ranOutOfSpace(for: partition.reservePurpose, log: context.node.log)
         else { return }

@@ -171,7 +171,8 @@ package struct FetchPartitionResult: Sendable {
         return result
     }
 
-    /// Returns the result of a read of damaged records. Clients retry the error, unless no repair is in progress.
+    /// Returns the result of a read of damaged records. The error is the retriable KAFKA_STORAGE_ERROR during a repair,
+    /// and CORRUPT_MESSAGE if no repair is in progress.
     static func damagedRecords(isUnrepaired: Bool) -> FetchPartitionResult {
         .failure(isUnrepaired ? .corruptMessage : .kafkaStorageError, obstacle: .damagedRecords)
     }

@@ -15,7 +15,8 @@ package struct SlowDiskReport: Equatable {
     private static let fixedSize = 24
     private static let pathBytesMax = 512
 
-    /// The latencies with which the follower has found, as a leader of other partitions, that its own disk is slow.
+    /// The latencies from which the follower's broker has concluded that its own disk is slow. The broker measures them
+    /// in the partitions that it leads.
     struct Confirmation: Equatable {
         let latency: Duration
         let reference: Duration
