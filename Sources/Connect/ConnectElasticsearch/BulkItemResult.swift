@@ -37,8 +37,9 @@ struct ElasticsearchError: Error, CustomStringConvertible {
         "mapper_parsing_exception", "document_parsing_exception",
         "strict_dynamic_mapping_exception",
     ]
-    /// The beginnings of the reasons with which an `illegal_argument_exception` refers to the fields of a document. The
-    /// server also uses that type for errors of the target, such as an alias without a write index.
+    /// The prefixes of the `reason` texts that show that a document's fields have caused an
+    /// `illegal_argument_exception`. The server also uses that error type for problems of the target index, such as an
+    /// alias without a write index.
     private static let documentReasonPrefixes = [
         "Document contains at least one immense term", "DocValuesField ", "mapper [",
         "can't merge a non object mapping", "object field starting or ending with",
@@ -58,7 +59,8 @@ struct ElasticsearchError: Error, CustomStringConvertible {
     /// True if the same request may succeed later. HTTP 409 is retriable, because concurrent updates cause that status.
     var isRetriable: Bool { [408, 409, 429].contains(status) || status >= 500 }
 
-    /// True if the contents of a document are known to have caused the error. Any other error belongs to the target.
+    /// True if the contents of a document are known to have caused the error. The sink attributes any other error to
+    /// the target index.
     var isCausedByDocument: Bool {
         guard status == 400 else { return false }
         return type == "illegal_argument_exception"

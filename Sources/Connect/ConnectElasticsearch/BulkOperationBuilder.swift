@@ -21,12 +21,13 @@ struct BulkOperation: Hashable {
     let version: Version?
     let document: JSONValue?
 
-    /// True if the ID consists of the record's topic, partition and offset. Another record can have the same ID if the
-    /// topic was recreated or the cluster was restored, so such an operation only creates a document (decision 0376).
+    /// True if the document ID consists of the record's topic, partition and offset. Another record can have the same
+    /// ID if the topic was recreated or the cluster was restored. Such an operation therefore creates a document, but
+    /// never replaces a document (decision 0376).
     var hasPositionAsID: Bool { id != nil && !hasKeyAsID }
 
-    /// Returns this operation with the record's fingerprint appended to the ID. The sink uses that ID if a different
-    /// document already has the ID that consists of the record's position.
+    /// Returns this operation with the record's fingerprint appended to the document ID. The sink uses the longer ID if
+    /// a different document already has the ID that consists of the record's topic, partition and offset.
     func withUniqueID(for record: SinkRecord) -> BulkOperation {
         var result = self
         result.id = id.map { "\($0)+\(String(record.fingerprint, radix: 16))" }

@@ -63,8 +63,9 @@ struct ElasticsearchClient {
         return request
     }
 
-    /// Writes the operations of records, and returns one result for each operation. If the position of a record is
-    /// already the ID of a different document, the method writes the record under another ID.
+    /// Sends the bulk operations of `records`, and returns one result for each operation. If a different document
+    /// already has the ID that consists of a record's topic, partition and offset, this method writes the record under
+    /// a unique ID instead.
     ///
     /// - Parameter body: The concatenated `ndjsonLines` of the operations.
     mutating func write(_ operations: [BulkOperation], of records: [SinkRecord], body: String)
@@ -75,7 +76,7 @@ struct ElasticsearchClient {
         let existing = operations.indices.filter {
             if case .conflict = results[$0] { operations[$0].hasPositionAsID } else { false }
         }
-        // The response names the index that has the document, which differs from an alias or a data stream.
+        // Read each document from the index that the response names, because the target may be an alias or data stream.
         let documents = try fetchDocuments(
             existing.map {
                 (

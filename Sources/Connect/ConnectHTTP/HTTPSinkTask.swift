@@ -20,8 +20,9 @@ final class HTTPSinkTask: SinkTask {
     private static let dateFormat = DateFormat(constant: "EEE, dd MMM yyyy HH:mm:ss 'GMT'")
     /// The maximum URL length in bytes. libcurl would report a very long URL as a network error, causing retries.
     private static let urlLengthMax = 64 << 10
-    /// The statuses that refer to the contents of a request: Bad Request, Conflict, Content Too Large and Unprocessable
-    /// Content. Any other status is an error of the endpoint, which must not cause a record to be skipped.
+    /// The HTTP statuses with which an endpoint rejects the contents of a request: Bad Request, Conflict, Content Too
+    /// Large and Unprocessable Content. Any other error status indicates a problem of the endpoint, which must not
+    /// cause the task to skip a record.
     private static let recordStatuses = [400, 409, 413, 422]
 
     private let context: any SinkTaskContext
@@ -110,8 +111,9 @@ final class HTTPSinkTask: SinkTask {
         return batches
     }
 
-    /// Sends a batch. If the batch is a single record that is rejected, this method reports the record or applies
-    /// `behavior.on.error`. All other errors are thrown, because an outage would otherwise skip every record.
+    /// Sends a batch. If the batch is a single record that the endpoint rejects, this method reports the record or
+    /// applies `behavior.on.error`. The method throws all other errors, because the task would otherwise skip every
+    /// record during an outage.
     private func deliverBatch(_ batch: RequestBatch) throws(ConnectError) {
         do { try sendRequest(batch) } catch {
             guard error.kind == .data, batch.records.count == 1 else { throw error }

@@ -90,7 +90,7 @@ final class MySQLTableReader: CapturedTableReader {
         return connection
     }
 
-    /// Starts the query of a table, and passes the query and the field `source` of its events to `body`.
+    /// Starts the query of a table, and calls `body` with the scan and with the `source` field for the table's events.
     private func withScan<Result>(
         of name: String, suffix: String, _ body: (TableScan, _ origin: Value) throws -> Result
     ) throws(ConnectError) -> Result {

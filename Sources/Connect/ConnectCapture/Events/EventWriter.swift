@@ -31,7 +31,8 @@ package final class EventWriter {
     package let settings: CaptureSettings
     package let describesTransactions: Bool
     package let partition: SourcePartition
-    /// The checks of the captured tables. A decoder requests a check if rows may have changed without events.
+    /// The verification state of the captured tables. A decoder requests a check of a table if the table's rows may
+    /// have changed without change events.
     package let checks: TableChecks
     package var records: [SourceRecord] = []
     /// The processing time that the writer puts into new events, in milliseconds since 1970.

@@ -3,8 +3,9 @@ package import ConnectDatabase
 internal import ConnectVerification
 internal import TextFormats
 
-/// The task's side of the background verification (decision 0375). This class requests checks, keeps the ledger in the
-/// task's offsets, and handles the requests of the verifying threads. It is confined to the task's thread.
+/// The task's side of the background verification (decision 0375). A *check* is a comparison of a table with its topic.
+/// This class requests checks, stores the `TableCheckLedger` in the task's offsets, and handles the requests of the
+/// verification threads. Only the task's thread may use this class.
 package final class CheckRequester {
     package static let offsetKey = TableCheckLedger.offsetKey
     /// The name prefixes of the settings that do not affect the records of a verified table. After a change of any
@@ -56,7 +57,8 @@ package final class CheckRequester {
 
     /// Records the captured tables, and warns of the tables that no longer exist.
     ///
-    /// - Parameter tables: Each table with a text that changes when the table's rows may have changed without events.
+    /// - Parameter tables: The captured tables. The fingerprint of a table is a text that changes whenever the table's
+    ///   rows may have changed without change events.
     /// - Parameter existing: All tables of the database.
     /// - Parameter readsExistingRows: False if `snapshot.mode` omits the rows from before the connector's first start.
     package func update(
@@ -100,7 +102,7 @@ package final class CheckRequester {
 
     func snapshotCompleted() { checks.withState { $0.ledger.requestChecksOfDifferingTables() } }
 
-    /// Updates `stored` at the end of a batch. Returns true if a verification waits for the task's next offset.
+    /// Updates `stored` at the end of a batch. Returns true if a verification is waiting for the task's next offset.
     package func finishBatch(snapshots: [SnapshotRequest]) -> Bool {
         let isSnapshotRunning = snapshots.first?.isPaused == false
         let (ledger, isOffsetRequested) = checks.withState { [storedVersion] in

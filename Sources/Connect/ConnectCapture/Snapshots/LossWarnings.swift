@@ -10,8 +10,9 @@ package struct LossWarnings: Equatable {
     private static let clearSignal = "clear-warnings"
     private static let offsetKey = "warnings"
 
-    /// The kinds of the warnings about changes that have no event or a wrong event. Each such warning causes a check.
-    /// The warning remains even if the check finds no difference, because a consumer may need the intermediate changes.
+    /// The kinds of warnings that report a change with a missing or wrong event. Each such warning requests a check of
+    /// the affected tables. The warning remains even if the check finds no difference, because a consumer may need the
+    /// intermediate changes.
     package static let lostChangeKinds = [
         "changesLost", "changesMayBeMissing", "changesSkipped", "commitsUnconfirmed",
         "definitionRecovered", "eventSkipped", "incompleteKey", "keyNotInReplicaIdentity",

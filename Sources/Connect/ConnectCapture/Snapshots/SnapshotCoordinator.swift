@@ -9,7 +9,7 @@ package enum CaptureStep {
     case idle
 }
 
-/// A task's position in the database's log, which includes the task's snapshots.
+/// A task's position in the database's log, together with the progress of the task's snapshots.
 package protocol SnapshotPosition {
     /// The snapshots that are running or waiting, in order.
     var snapshots: [SnapshotRequest] { get set }
@@ -23,14 +23,16 @@ package protocol SnapshotPart: AnyObject {
     /// The request with its cursor after the last written event, or nil if no rows of the snapshot remain.
     var progress: SnapshotRequest? { get }
 
-    /// Writes the events of one or more rows, and waits at most `limit` for the server. Returns nil at the part's end.
+    /// Writes the events of one or more rows, and waits at most `limit` for the server. Returns nil if no rows of this
+    /// part remain.
     func writeNextRows(waiting limit: Duration) throws -> CaptureStep?
 }
 
 /// The result of an attempt to begin the next part of a snapshot.
 package enum SnapshotAttempt {
     case began(any SnapshotPart)
-    /// The view would lack a transaction that the task has already streamed, or a lock was not available.
+    /// The part must begin later, because its view of the database would lack a transaction that the task has already
+    /// streamed, or because a lock was not available.
     case postponed
     /// DDL has changed a table, so the tables must be listed again.
     case tablesChanged
@@ -51,7 +53,7 @@ package enum SnapshotReadiness {
 package protocol SnapshotSource: AnyObject {
     associatedtype Position: SnapshotPosition
 
-    /// True while the stream is within a transaction. No part begins meanwhile.
+    /// True while the stream is within a transaction. The coordinator begins no snapshot part during that time.
     var isInTransaction: Bool { get }
 
     /// Determines the tables that the following parts read, and returns the estimated row count of each table.
@@ -124,7 +126,7 @@ package final class SnapshotCoordinator<Source: SnapshotSource> {
         context.reportProgress(progress.progress(estimatedRows: listing?.estimatedRows ?? 0))
     }
 
-    /// Discards the state that a signal or a statement has made obsolete, and begins the next part if none is open.
+    /// Discards the state that a signal or a statement has made obsolete, and begins the next part if no part is open.
     private func prepare(position: inout Source.Position) throws {
         if case .writing = state { return }
         guard let request = position.snapshots.first else { return reset() }

@@ -183,7 +183,8 @@ final class BinlogSession {
                     + "could not see a captured table before, the table's earlier rows have no "
                     + "events. Run martlet connect verify.")
         }
-        // With an incomplete history, the task cannot identify the revealed tables, and leaves them to the checks.
+        // Without a complete schema history, the task cannot identify the newly visible tables. The background checks
+        // find the missing rows of such tables instead.
         guard position.scope.hasCompleteHistory else { return }
         if !position.snapshots.contains(SnapshotRequest(.initial)) {
             position.snapshots.append(CaptureScope.snapshot(of: revealed))

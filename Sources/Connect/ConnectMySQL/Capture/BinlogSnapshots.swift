@@ -4,7 +4,8 @@ internal import ConnectDatabase
 internal import SQLClient
 
 /// The source of snapshot parts for MySQL and MariaDB. A part is either a transaction with a known binlog position, or
-/// a chunk from which the stream removes the changed rows (decision 0278).
+/// a chunk of rows. The decoder removes a row from a chunk when the stream delivers a change of that row
+/// (decision 0278).
 final class BinlogSnapshots: SnapshotSource {
     private let tables: SnapshotTables
     private let decoder: BinlogDecoder
@@ -35,7 +36,7 @@ final class BinlogSnapshots: SnapshotSource {
     /// Returns true if all streamed transactions are visible to new queries. A server sends a transaction shortly
     /// before the transaction becomes visible.
     func isStreamVisible(at position: BinlogPosition) throws -> Bool {
-        // The open transaction has events, but is not part of the position yet.
+        // The task has already written events of the open transaction, but `position` does not include it yet.
         guard !decoder.isInTransaction else { return false }
         guard catalog.isMariaDB else {
             return try isCommitted(position) ?? catalog.unfinishedCommits().isEmpty

@@ -1,6 +1,7 @@
 internal import ConnectCapture
 
-/// The foreign keys with CASCADE or SET NULL. The storage engine performs their changes, so the binlog lacks them.
+/// The foreign keys with a CASCADE or SET NULL action. The storage engine performs these actions, so the binlog has no
+/// events for the child rows that they change.
 struct CascadingKeys {
     struct Key {
         var parent: TableName

@@ -131,8 +131,9 @@ struct SQLTokens {
         return false
     }
 
-    /// Consumes and returns the tokens before the first of the given uppercase keywords outside parentheses, or all
-    /// tokens if none of the keywords occurs. A word that follows a dot is a name and not a keyword.
+    /// Consumes and returns the tokens up to the first occurrence of any of `keywords` outside parentheses, or all
+    /// tokens if no keyword occurs. The keywords must be uppercase. A word that follows a dot is a name and not a
+    /// keyword.
     mutating func take(before keywords: Set<String>) -> SQLTokens {
         let start = tokens
         while !isAtEnd, !keywords.contains(keyword) {

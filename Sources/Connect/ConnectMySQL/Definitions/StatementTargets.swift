@@ -1,6 +1,6 @@
 internal import ConnectCapture
 
-/// A parser that finds the tables that a data statement may change, as opposed to the tables that it only reads.
+/// A parser that finds the tables that a DML statement may change, as opposed to the tables that it only reads.
 ///
 /// If the parser does not understand a statement, every name in the statement counts as a changed table.
 struct StatementTargets {

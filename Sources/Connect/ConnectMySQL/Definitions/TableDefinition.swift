@@ -68,8 +68,9 @@ struct ColumnDefinition: Equatable {
     var typeName: String { isUnsigned ? type + " UNSIGNED" : type }
     var hasCharacterSet: Bool { [.char, .varchar, .text, .enumeration, .set].contains(kind) }
 
-    /// The maximum number of characters or bytes of a string, or 0 for another type that has an exact order. The value
-    /// is nil if the length is unbounded, or if a literal may not compare with the column as the values are sorted.
+    /// The maximum length of a string column in characters or bytes, or 0 for any other type that has an exact order.
+    /// The value is nil if the length is unbounded, or if comparing the column with a literal may give a different
+    /// order than sorting by the column.
     fileprivate var sortedLength: Int? {
         switch kind {
         case .integer, .boolean, .decimal, .bit, .year, .date, .time, .datetime, .timestamp,
@@ -105,8 +106,8 @@ struct TableDefinition: Equatable {
 
     /// The maximum length of a string column in `orderingKey`, in characters.
     private static let sortedLengthMax = 1_024
-    /// The value of `max_sort_length` in the connector's sessions. A character has at most 48 bytes of weights, which
-    /// are eight weights of two bytes on each of three levels.
+    /// The value of `max_sort_length` in the connector's sessions. The collation weights of one character take at most
+    /// 48 bytes: eight weights of two bytes on each of three levels.
     static let sortKeyBytesMax = 64 * sortedLengthMax
 
     var columns: [ColumnDefinition] = []
@@ -127,8 +128,9 @@ struct TableDefinition: Equatable {
 
     /// The columns by which a snapshot can order the rows and resume, or an empty array if the key does not allow that.
     ///
-    /// A query that resumes at a key skips rows unless the server sorts the keys exactly as it compares them. The
-    /// server compares whole values, but sorts by only the first `max_sort_length` bytes of their collation weights.
+    /// A query that resumes at a key would skip rows if the server sorted the keys differently from how it compares
+    /// them. The server compares whole values, but sorts by only the first `max_sort_length` bytes of their collation
+    /// weights.
     var orderingKey: [String] {
         let lengths = key.compactMap { name in
             self[name].flatMap { $0.isOptional ? nil : $0.sortedLength }

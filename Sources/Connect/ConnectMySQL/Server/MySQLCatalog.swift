@@ -103,7 +103,8 @@ final class MySQLCatalog {
     }
 
     /// Overrides the server defaults that would change the text or the order of results, or end a long snapshot or a
-    /// paused stream. The key at which a snapshot resumes may be an invalid date. The sort buffer must hold 15 keys.
+    /// paused stream. The session allows invalid dates, because the key at which a snapshot resumes may be such a date.
+    /// The server requires a sort buffer that holds at least 15 sort keys.
     private func prepareSession(_ connection: MariaDBConnection) throws {
         let lockSeconds = max(settings[MySQLKeys.lockTimeout].components.seconds, 1)
         let sortKeyBytes = Int64(TableDefinition.sortKeyBytesMax)

@@ -141,10 +141,10 @@ struct ServerCheck {
         }
     }
 
-    /// Returns false only if the user can see every table that the filters match. The binlog also has the rows of the
-    /// tables that the user cannot see.
+    /// Returns true unless the user is known to see every table that the filters match. A hidden table matters because
+    /// the binlog also contains the rows of the tables that the user cannot see.
     func mayHideCapturedTables() throws -> Bool {
-        // Only a user with the global SELECT privilege may read a database that does not exist.
+        // Without the global SELECT privilege, a query of a nonexistent database fails with a permission error.
         if try canReadAllTables(in: Self.missingName) { return false }
         let tables = settings[CaptureKeys.tablesIncluded]
         if Self.areAllNames(tables.texts) {

@@ -19,7 +19,7 @@ final class ColumnConverter {
     }
 
     private(set) var schema = Schema.string
-    /// The alteration of a value that was converted since the caller last cleared this property.
+    /// The way in which a conversion has replaced a value since the caller last cleared this property, or nil.
     var alteration: Alteration?
 
     private let kind: ColumnKind

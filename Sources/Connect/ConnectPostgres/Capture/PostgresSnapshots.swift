@@ -3,8 +3,8 @@ internal import ConnectCapture
 internal import ConnectDatabase
 internal import SQLClient
 
-/// The source of snapshot parts for PostgreSQL. Each part is a transaction, which is related to the replication stream
-/// by the set of transactions that are visible to it (decision 0111).
+/// The source of snapshot parts for PostgreSQL. Each part is read in one transaction. The set of transactions that are
+/// visible to that transaction determines the part's place in the replication stream (decision 0111).
 final class PostgresSnapshots: SnapshotSource {
     /// The number of recently streamed transactions that are checked for visibility in a new snapshot. Older
     /// transactions are certainly visible, because a streamed transaction is invisible only until its commit finishes.

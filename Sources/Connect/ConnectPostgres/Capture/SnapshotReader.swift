@@ -30,7 +30,7 @@ final class SnapshotReader: SnapshotPart {
 
     /// The number of rows that the reader reads from a table. Only `chunk` sorts the rows by their key.
     enum Limit {
-        /// The chunk size in an incremental snapshot of a table with a key, and otherwise all rows.
+        /// Reads one chunk if the snapshot is incremental and the table has a key. Otherwise reads all rows.
         case chunk
         case rows(Int)
         /// All rows, for a verification. The reader also checks the conversion of their values.

@@ -7,9 +7,9 @@ internal import SQLClient
 /// The fingerprint of a table consists of the `xmin` of each catalog row that defines or publishes the table or one of
 /// its partitions. An `xmin` also reveals a change that was later reverted.
 ///
-/// Publishing a table does not wait for the transactions that are writing to the table, and the stream omits their
-/// earlier changes. The fingerprint therefore also shows whether such a transaction is still open, so that the table is
-/// checked again when the transaction has ended.
+/// Adding a table to a publication does not wait for the transactions that are writing to the table, and the stream
+/// omits the changes that these transactions have already made. The fingerprint therefore also shows whether such a
+/// transaction is still open, so that the table is checked again when the transaction has ended.
 struct TableFingerprints {
     let catalog: PostgresCatalog
     let coverage: PublicationCoverage
@@ -31,7 +31,7 @@ struct TableFingerprints {
                 let members = table.isPartitioned ? trees[table.rootID] ?? [] : [table]
                 let texts = members.map { member in
                     let version = versions[member.id]
-                    // The server's statistics are the only trace of the writes that the stream omits.
+                    // If the stream omits some writes to a table, only the server's statistics show those writes.
                     let isLogged = coverage.isStreamed(member) && version?.isFiltered == false
                     return "\(version?.catalog ?? "")+\(isLogged ? "" : version?.writes ?? "")"
                 }

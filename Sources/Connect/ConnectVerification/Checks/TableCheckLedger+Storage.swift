@@ -8,7 +8,7 @@ extension TableCheckLedger {
     package static let offsetKey = "verified_tables"
 
     private static let storedBytesMax = 16_384
-    /// The approximate size in bytes of the punctuation of one table.
+    /// The approximate number of bytes that the JSON punctuation adds to each table's entry.
     private static let overheadBytes = 6
     private static let restoredSuspicion =
         "An event before the task's start may have changed rows without change events"
@@ -52,7 +52,8 @@ extension TableCheckLedger {
     /// check, the fingerprint has the suffix `.topic name.topic ID`, which consists of digests. The sum of the
     /// topic's log start offsets follows unless it is 0.
     package func stored(settingsDigest: String) -> String {
-        // Store the tables with a suspicious event first, because a restarted task cannot detect that event again.
+        // Store the tables that may have changed without change events first, because the size limit may cut off the
+        // list, and a restarted task cannot detect the cause of such a change again.
         let ordered = entries.map { ($1.suspicion == nil ? 1 : 0, $0) }.sorted { $0 < $1 }
         var (members, bytes) = ([JSONValue.Member](), 0)
         for (_, name) in ordered {
@@ -68,8 +69,8 @@ extension TableCheckLedger {
         ]).text()
     }
 
-    /// Returns an offset from which a task checks its verified tables again. The worker stores this form of an offset
-    /// that a user has written, because the user may have moved the position past some changes.
+    /// Returns a copy of `offset` that makes the task check its verified tables again. The worker stores this copy when
+    /// a user alters an offset, because the user may have moved the position past some changes.
     package static func requestingChecks(in offset: SourceOffset) throws(ConnectError)
         -> SourceOffset
     {
@@ -80,7 +81,7 @@ extension TableCheckLedger {
                 .failed, "The offset's member \(offsetKey) is \(error).",
                 remedy: "Remove the member from the offset.")
         }
-        // No task has an empty digest of its settings.
+        // An empty digest matches the settings of no task, so the task checks all verified tables again.
         let ledger = TableCheckLedger(stored: json, settingsDigest: "")
         var result = offset
         result[offsetKey] = .string(ledger.stored(settingsDigest: ""))

@@ -1,5 +1,5 @@
-/// The state machine that records which captured tables are verified, and decides which tables need a check (decision
-/// 0375). All times are in milliseconds since 1970.
+/// The state machine that records which captured tables are verified, and decides which tables need a *check*, which is
+/// a comparison of the table with its topic (decision 0375). All times are in milliseconds since 1970.
 ///
 /// Each request for a check has a sequence number. Only a comparison that began after the latest request can satisfy
 /// that request, because an earlier comparison may have read the table before the change that caused the request.
@@ -10,7 +10,7 @@ package struct TableCheckLedger: Sendable {
         /// `mayHaveExpired` is true if the topic's retention can explain all differences. `repairObstacle` is the
         /// reason why a repair cannot remove all differences, if such a reason is known.
         case differs(rows: Int64, mayHaveExpired: Bool, repairObstacle: String? = nil)
-        /// The table cannot be compared completely, for the given reason, and a repetition would not help.
+        /// The table cannot be compared completely, for the given reason. Repeating the comparison would not help.
         case unverifiable(String)
         /// The comparison has failed for the given reason, and will be repeated.
         case failed(String)
@@ -40,7 +40,8 @@ package struct TableCheckLedger: Sendable {
         var topic: TopicDigest?
         var outcome: Outcome?
         var checkedAt: Int64?
-        /// The event that may have changed rows without change events since the table was last verified.
+        /// A description of the incident, such as DDL, that may have changed rows without change events since the table
+        /// was last verified.
         var suspicion: String?
         var request: Request?
         /// The number of consecutive failed comparisons.
@@ -51,7 +52,8 @@ package struct TableCheckLedger: Sendable {
 
     private static let retryDelayMin: Int64 = 1_000
     private static let retryDelayMax: Int64 = 600_000
-    /// The pause before a check for a recurring event, as a multiple of the reading time of the previous check.
+    /// The backoff before a check that a recurring event has requested, as a multiple of the time that the previous
+    /// check needed for its reads.
     private static let backoffFactor: Int64 = 10
 
     var entries: [String: Entry] = [:]

@@ -21,7 +21,8 @@ package final class TableChecks: Sendable {
 
     package struct State: Sendable {
         package var ledger = TableCheckLedger()
-        /// True while the task takes a snapshot, or has not reported its snapshots yet. No check begins meanwhile.
+        /// True while the task takes a snapshot, or has not reported its snapshots yet. No background check begins
+        /// while this value is true.
         package var isSnapshotRunning = true
         /// True if a verification waits for the task's next offset.
         package var isOffsetRequested = false

@@ -1,9 +1,12 @@
 /// The state machine that decides whether a table without a key and its topic have the same number of copies of one row
 /// (decision 0415). An insert event adds a copy, a delete event removes a copy, and an update event does both.
+///
+/// The *window* is the range of the topic's offsets whose changes the table scan may or may not have seen.
 struct KeylessRowHistory {
     var copiesInTable: Int64 = 0
 
-    /// The number of copies before the window, for a consumer that ignores the deletion of a row that it does not have.
+    /// The number of copies before the window, for a consumer that applies the records in offset order and ignores the
+    /// deletion of a row that it does not have.
     private var copiesInOffsetOrder: Int64 = 0
     /// The additions minus the removals before the window. Unlike `copiesInOffsetOrder`, this sum does not depend on
     /// the order of the records, which is unknown for the records of different partitions.

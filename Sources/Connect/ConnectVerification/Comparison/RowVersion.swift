@@ -17,7 +17,8 @@ struct RowVersion: Equatable {
     let origin: Origin
     /// The hash of each column's value, indexed by column number. The array is nil if the record deletes the row.
     let columns: [ValueDigest]?
-    /// The bytes that a repair needs if this version turns out to differ. Other comparisons leave the array empty.
+    /// The encoded record that a repair needs if this version turns out to differ. The array is empty unless the
+    /// comparison is part of a repair.
     let payload: [UInt8]
 }
 

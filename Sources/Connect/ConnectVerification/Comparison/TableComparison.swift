@@ -11,8 +11,8 @@ package final class TableComparison {
         /// The number of the table's rows with this key, and the payload of such a row. The number exceeds 1 only for
         /// identical rows of a table without a key.
         package let inTable: (count: Int64, payload: [UInt8])
-        /// The number of the topic's rows with this key. If the number exceeds the table's number, the payload belongs
-        /// to the latest record that wrote such a row.
+        /// The number of the topic's rows with this key, and a payload. If the topic has more such rows than the table,
+        /// the payload belongs to the latest record that wrote such a row.
         package let inTopic: (count: Int64, payload: [UInt8])
         package let key: RowKey
     }
@@ -28,7 +28,8 @@ package final class TableComparison {
 
     private struct KeyState {
         var history: KeyHistory
-        /// The number of the table's rows with this key. For a group without keys, also the state of the topic.
+        /// The number of the table's rows with this key. In a group without keys, this value also counts the row's
+        /// copies in the topic.
         var copies = KeylessRowHistory()
         var rowPayload: [UInt8] = []
         var recordPayload: [UInt8] = []
@@ -220,7 +221,8 @@ package final class TableComparison {
         return keys
     }
 
-    /// Adds the finding for a key to `result`. Returns the difference if records can make the topic equal to the table.
+    /// Adds the finding for a key to `result`. Returns the key's difference if a repair can remove that difference by
+    /// writing records, and otherwise nil.
     private func addFindings(
         of state: KeyState, key: RowVersion.QualifiedKey, to result: inout TableComparisonResult
     ) -> DifferingKey? {

@@ -2,8 +2,9 @@ package import ConnectAPI
 
 /// The construction of the delete events with which a repair removes a key from a topic.
 ///
-/// The row no longer exists, and a record cannot be converted back into a row. The delete event is therefore the key's
-/// last record with the metadata of a *template*, which is another delete event of the table after the transforms.
+/// The row no longer exists, and a record cannot be converted back into a row. A repair therefore builds the delete
+/// event from the key's last record and the metadata of a *template*. The template is a delete event for another row of
+/// the table, to which the transforms have been applied.
 extension ChangeEventContents {
     private static let connectorHeader = "__debezium.context.connectorLogicalName"
 
@@ -23,7 +24,7 @@ extension ChangeEventContents {
         guard let row = last.namedFields?.first(where: { $0.name == "after" })?.value,
             fields.contains(where: { $0.name == "before" })
         else {
-            // `ExtractNewRecordState` gives the fields that it adds to the row this prefix by default.
+            // By default, `ExtractNewRecordState` adds the metadata to the row as fields with the prefix `__`.
             return overlaying(fields.filter { $0.name.hasPrefix("__") }, on: last)
         }
         let metadata = fields.filter { $0.name != "before" && $0.name != "after" }

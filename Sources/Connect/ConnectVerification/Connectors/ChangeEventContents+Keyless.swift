@@ -44,7 +44,8 @@ extension ChangeEventContents {
     }
 
     /// Returns a digest of a row's values in the form of a key. The digest omits null values, so that adding a column
-    /// without a default does not change it. A report shows the digest, because a report must not reveal the values.
+    /// without a default does not change the digest. Verification reports show the digest instead of the row, because
+    /// they must not reveal the values.
     private static func identity(ofRow name: String, in event: ConnectRecord, columns: Set<String>?)
         -> RowKey?
     {

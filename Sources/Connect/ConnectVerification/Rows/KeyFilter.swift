@@ -1,5 +1,5 @@
-/// A set of keys with a fixed size of 2 MiB (a Bloom filter). The set never omits an inserted key, but may contain
-/// other keys as well. With a million inserted keys, the set contains about 1 % of all other keys.
+/// A Bloom filter of keys with a fixed size of 2 MiB. The filter has no false negatives. With a million inserted keys,
+/// its false positive rate is about 1 %.
 package struct KeyFilter: Sendable {
     private static let bitCountLog2: UInt64 = 24
 

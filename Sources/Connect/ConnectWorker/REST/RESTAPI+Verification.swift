@@ -19,9 +19,9 @@ extension RESTAPI {
         return .json(try verifications.json(of: call.name), status: 202)
     }
 
-    /// Returns the latest state if this worker verifies the connector, and otherwise throws an error that forwards the
-    /// request. The worker of the first task verifies a connector, because a repair needs the task. The leader verifies
-    /// a connector that has no task.
+    /// Returns the herder's latest snapshot if this worker is responsible for verifying the connector. Otherwise throws
+    /// an error that forwards the request. The worker that runs the connector's first task is responsible, because a
+    /// repair needs the task. If the connector has no assigned task, the leader is responsible.
     private func verifierSnapshot(for name: String) throws -> HerderSnapshot {
         let (job, current) = (Job(name, task: 0), try herderSnapshot(with: name))
         if current.assignedJobs.contains(job) { return current }

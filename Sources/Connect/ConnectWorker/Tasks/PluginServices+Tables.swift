@@ -1,7 +1,7 @@
 internal import ConnectAPI
 internal import ConnectVerification
 
-/// The publication of the states of a capture task's tables in the task's status and in the metrics.
+/// The methods that publish the verification state of a capture task's tables in the task's status and in the metrics.
 extension PluginServices {
     /// The maximum number of tables in a status, which keeps the status record small. The metrics have all tables.
     private static let listedTablesMax = 200

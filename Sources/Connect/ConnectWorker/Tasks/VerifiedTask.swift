@@ -9,15 +9,17 @@ private import Synchronization
 /// The records with which a repair writes or deletes one row.
 struct Correction {
     var records: [ProducerRecord]
-    /// For a table without a key, the hash by which the task recognizes the live changes of the row. The hash is nil if
-    /// the table no longer has the row, because deleting a surplus copy is correct in any order with the live changes.
+    /// For a table without a key, the hash by which the task recognizes streamed changes of the row. The hash is nil if
+    /// the table no longer has the row. Deleting a surplus copy is correct whether it happens before or after a
+    /// streamed change.
     var rowHash: Int?
 }
 
 /// The state that a running capture task shares with the threads that verify and repair its topics (decision 0375).
 ///
-/// A repair gives its records to the task, which writes them after one of its own batches. The task omits the records
-/// of each key for which the task has written a live change since the repair began, because that change is newer.
+/// A repair gives its records to the task, which writes them after one of its own batches. The task omits the repair
+/// records of a key if the task has written a *live change* of that key since the repair began, because that change is
+/// newer. A live change is a change that the task has captured from the database.
 final class VerifiedTask: Sendable {
     struct RepairSummary {
         /// The number of written corrections for each topic.
@@ -82,7 +84,7 @@ final class VerifiedTask: Sendable {
         }
     }
 
-    /// The summary of the running repair, or nil while Kafka does not have all queued records.
+    /// The summary of the running repair, or nil until Kafka has acknowledged or committed all queued records.
     var repairSummary: RepairSummary? {
         repair.withLock {
             $0.flatMap { $0.queue.isEmpty && !$0.isUnconfirmed ? $0.summary : nil }
@@ -136,7 +138,7 @@ final class VerifiedTask: Sendable {
         }
     }
 
-    /// Records that Kafka has all records that the task has written so far.
+    /// Records that Kafka has acknowledged or committed all records that the task has written so far.
     func confirmRecords() { repair.withLock { $0?.isUnconfirmed = false } }
 }
 

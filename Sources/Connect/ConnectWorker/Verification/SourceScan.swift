@@ -4,7 +4,7 @@ internal import ConnectVerification
 internal import Model
 internal import Records
 
-/// One pass over captured tables and their topics, which fills a new comparison of the session (decision 0211).
+/// One pass that reads captured tables and their topics into a new `TableComparison` of the session (decision 0211).
 ///
 /// The topics lag behind the tables, so a row may match any record in a *window* of offsets. The window starts at the
 /// topic's end offsets before the table scan, and ends when the connector has delivered every change that the scan may
@@ -101,7 +101,7 @@ final class SourceScan {
 
     private func readRows(of table: RoutedTable, into group: Int) throws {
         var count: Int64 = 0
-        // The new row of an envelope, which is all that a table without a key compares, has no metadata.
+        // A table without a key compares only the envelope's `after` row, which has no metadata fields.
         var metadataFields: Set<String>? = keylessColumns[group] == nil ? nil : []
         var nextProbe = session.services.uptime + Self.lockProbeInterval
         try reader.readRows(of: table.name) { event in
@@ -137,7 +137,7 @@ final class SourceScan {
                 payload: repairedKeys == nil ? [] : Correction(record, for: event).payload)
         }
         groups[table.topic] = group
-        // The rows were converted like the events, so the comparison cannot find a value that the conversion loses.
+        // The scan converts rows as the task does, so the comparison cannot detect a value that the conversion loses.
         if let cause = reader.missingValuesCause(in: table.name) {
             session.comparison.countAsSkipped(0, in: group, because: cause)
         }
@@ -246,8 +246,8 @@ final class SourceScan {
             return try session.countAsSkipped(subject, in: group, after: error.error)
         }
         guard let effects = effects(of: decoded, in: group) else {
-            // An event from before the table had a key provides no row to a consumer that applies events by key. The
-            // row therefore counts as missing until a repair or a change has written the row with its key.
+            // A consumer that applies events by key cannot use an event from before the table had a key. The row
+            // therefore counts as missing until a repair or a change has written the row with its key.
             let isEventOrTombstone =
                 ChangeEventContents.connectorName(of: decoded) != nil || decoded.value.value.isNull
             if keylessColumns[group] == nil, isEventOrTombstone { return }

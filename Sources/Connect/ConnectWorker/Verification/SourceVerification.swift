@@ -5,7 +5,8 @@ internal import Model
 /// The verification of a capture connector (decisions 0211 and 0375). It compares the selected tables with their
 /// topics, repairs the topics on request, and records the outcomes for the status of the connector's task.
 final class SourceVerification {
-    /// The maximum number of repairs in one verification. A repair omits the keys that change meanwhile.
+    /// The maximum number of repairs in one verification. Several repairs may be necessary, because a repair skips the
+    /// keys that change while it runs.
     private static let repairsMax = 3
     private static let detailLengthMax = 400
     private static let undecided = TableCheckLedger.Outcome.failed(

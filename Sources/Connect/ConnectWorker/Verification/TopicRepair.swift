@@ -52,7 +52,7 @@ struct TopicRepair {
         let topics = Set(tables.map { Identifier($0.topic) })
         try session.waitForTask("waiting for another repair") { task.beginRepair(of: topics) }
         defer { task.endRepair() }
-        // Only a transform can route a hidden table to the topic of another table.
+        // A table that the user cannot see can share another table's topic only if a transform routes it there.
         let mayShareTopics = try !session.pipeline.steps.isEmpty && reader.mayHideTables()
         let scan = SourceScan(session, reader: reader, router: router, repairing: keys)
         try scan.readTables(tables)
@@ -61,7 +61,7 @@ struct TopicRepair {
             guard let group = scan.groups[table.topic], templates[group] == nil else { continue }
             templates[group] = try deletionTemplate(of: table)
         }
-        // The scanned rows may be written only after all changes that the scan has seen.
+        // Write the scanned rows only after the task has delivered all changes that the scan has seen.
         try session.waitUntilStreamed(by: reader)
         try scan.readNewRecords()
         var obstacles: [Int: String] = [:]
@@ -132,7 +132,7 @@ struct TopicRepair {
     }
 
     private func deletionTemplate(of table: RoutedTable) throws -> DeletionTemplate {
-        // Read a new sample, whose field `source` is newer than the key's last record.
+        // Read a new sample, so that the delete event's `source` field is newer than that of the key's last record.
         let sample = try reader.sampleEvent(of: table.name)
         let (hasEvent, hasTombstone) = task.checks.settings.deletions
         var tombstone = sample

@@ -12,7 +12,8 @@ struct VerificationOptions: Equatable {
     /// The names of the tables to compare. An empty list selects all tables.
     var tables: [String] = []
     var repairs = false
-    /// The maximum number of rows and records per second of a background check, or nil if a user waits for the result.
+    /// The maximum number of rows and records that a background check reads per second. The value is nil for a
+    /// verification that a user has started, which has no rate limit.
     var backgroundRate: Int?
 
     func selects(_ table: String) -> Bool { tables.isEmpty || tables.contains(table) }
@@ -161,7 +162,7 @@ final class VerificationSession {
         }
     }
 
-    /// Waits until Kafka has all changes that the database has committed so far.
+    /// Waits until the connector has delivered all changes that the database has committed so far.
     func waitUntilStreamed(by reader: any CapturedTableReader) throws {
         try reader.markLogPosition()
         try waitUntilMarkIsReached(by: reader)

@@ -27,7 +27,7 @@ enum SchemaCompatibility: String, CaseIterable {
         }
     }
 
-    /// The number types, each of which can be promoted to the later types.
+    /// The numeric types. A value of each type can be promoted to any type that follows in this list.
     private static let promotions: [Schema.Kind] = [
         .int8, .int16, .int32, .int64, .float32, .float64,
     ]

@@ -142,7 +142,8 @@ struct ObjectLayout {
             + ["_rotations", connector, partition.description].joined(separator: directoryDelimiter)
     }
 
-    /// Returns the key of a partition's generation. A connector that replaces this connector must find the same object.
+    /// Returns the key of the object that stores a partition's `PartitionGeneration`. The key omits the connector's
+    /// name, because a connector that replaces this connector must find the same object.
     func generationKey(of partition: SinkPartition) -> String {
         root
             + ["_rotations", "_latest", partition.description].joined(separator: directoryDelimiter)

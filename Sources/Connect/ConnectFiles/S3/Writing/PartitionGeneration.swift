@@ -2,11 +2,12 @@ internal import Bytes
 internal import ConnectAPI
 internal import ObjectStore
 
-/// The state that keeps the sink from overwriting objects when a partition uses its offsets again (decision 0376).
+/// The state that keeps the sink from overwriting objects when a partition reuses its offsets, for example after the
+/// topic was recreated (decision 0376).
 ///
 /// A small S3 object identifies the latest record that may be in the bucket. If the partition still has that record,
-/// the records up to its offset are repetitions, and may replace their objects. Otherwise a new *generation* begins,
-/// whose objects have other names.
+/// the records up to its offset are redeliveries, and the sink may overwrite their objects. Otherwise a new
+/// *generation* begins, whose objects have different keys.
 struct PartitionGeneration {
     /// The number of the generation, starting at 1.
     private(set) var number = 1
@@ -52,7 +53,8 @@ struct PartitionGeneration {
         return true
     }
 
-    /// Records the last record of a batch. Call this method before an object of the batch becomes visible.
+    /// Stores the offset and the fingerprint of a batch's last record in S3. Call this method before any object of the
+    /// batch becomes visible.
     mutating func store(offset: Int64, fingerprint: UInt64) throws(ConnectError) {
         guard offset > latest?.offset ?? -1 else { return }
         try client.putObject(key, SharedBytes(utf8: "\(number) \(offset) \(fingerprint)\n"))

@@ -46,8 +46,9 @@ final class PartitionWriter {
             (self.startTime, lastOffset) = (startTime, first.source.offset)
         }
 
-        /// Counts a record that is stored with `schema`. A new schema restarts the count, so that the objects after an
-        /// ordinary schema change are full. If an earlier schema returns, the batch counts all its records again.
+        /// Counts a record that is stored with `schema`. A new schema restarts the count towards `flush.size`, so that
+        /// the objects after an ordinary schema change still contain `flush.size` records. If a record has an earlier
+        /// schema of the batch again, all records of the batch count towards `flush.size`.
         func count(_ record: SinkRecord, storedWith schema: Schema?) {
             let isLatest = schemas.last == .some(record.record.value.schema)
             if !isLatest, schemas.contains(schema) {
@@ -63,7 +64,7 @@ final class PartitionWriter {
 
     /// The time in milliseconds after which the task warns that a batch replayed from the journal is still incomplete.
     private static let replayTimeMax: Int64 = 60_000
-    /// The name under which an object's metadata has the fingerprint of the object's first record.
+    /// The name of the S3 metadata entry that holds the fingerprint of an object's first record.
     private static let fingerprintMetadataName = "first-record"
 
     private let partition: SinkPartition
@@ -158,8 +159,9 @@ final class PartitionWriter {
                 || batch.byteCount >= RotationPolicy.bytesMax)
     }
 
-    /// Creates an object. The object may replace only an object that this sink has started with the same record. If any
-    /// other object has the usual key, the new object's key includes the record's fingerprint (decision 0416).
+    /// Starts the upload of an object. The new object may replace an existing object only if this sink has written that
+    /// object starting with the same record. If any other object has the usual key, the new object's key includes the
+    /// record's fingerprint (decision 0416).
     private func openObject(startingWith first: SinkRecord, in directory: String)
         throws(ConnectError) -> ObjectUpload
     {

@@ -24,7 +24,7 @@ struct JSONPath: Sendable {
         case literal(Value)
     }
 
-    /// The operators. An operator precedes the operators that are a prefix of it.
+    /// The comparison operators. The parser tries them in this order, so `<=` must precede `<`, for example.
     enum Comparison: String, CaseIterable, Sendable {
         case equal = "=="
         case unequal = "!="
