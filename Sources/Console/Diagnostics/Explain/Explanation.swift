@@ -81,7 +81,7 @@ public struct Explanation: Sendable {
         if finding.reportsMissingObservation { return .unverified }
         if finding.isOf(.stalledFollower) { return .lagging }
         guard let check = ProgressCheck(rawValue: finding.check) else {
-            // An error that names no examined partition concerns a broker or the quorum.
+            // An error without an examined partition concerns a broker or the quorum, so it only degrades the state.
             return finding.severity == .error && !finding.partitions.isEmpty
                 ? .unavailable : .degraded
         }

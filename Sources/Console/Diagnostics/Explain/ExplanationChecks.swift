@@ -16,7 +16,7 @@ enum ExplanationChecks {
         let general = HealthReport(evidence.snapshot.observations).findings.compactMap {
             $0.narrowed(to: examined, on: hosts)
         }
-        // A follower's progress is more specific than the finding that the follower lags.
+        // Put the findings about the followers' progress before the less specific warnings about their partitions.
         let lag = general.firstIndex { $0.severity < .error && $0.broker == nil } ?? general.count
         return general[..<lag] + laggingFollowerFindings(evidence) + general[lag...]
             + openTransactionFindings(evidence)

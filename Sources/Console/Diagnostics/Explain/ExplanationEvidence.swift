@@ -43,8 +43,8 @@ struct GroupSample: Sendable {
     var currentRebalance: CurrentGroupRebalance?
     /// The committed offsets, or the start offsets of a share group.
     var offsets: [TopicPartition: Int64] = [:]
-    /// True if no consumer has ever joined the group, so that its consumers assign their partitions themselves. Only
-    /// the first sample has this value.
+    /// True if no consumer has ever joined the group, which means that its consumers assign their partitions manually.
+    /// The collector sets this property only in the first sample.
     var isSelfAssigned = false
 
     var isRebalancing: Bool {

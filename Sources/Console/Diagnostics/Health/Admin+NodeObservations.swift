@@ -48,7 +48,7 @@ extension Admin {
             }
             return observed
         }
-        // The response with all replicas is large, so it is requested only if a check needs their sizes.
+        // The response with all replicas is large, so request it only if a health check needs the size of the logs.
         guard node.directories.contains(where: \.needsLogSize) else { return node }
         for replica in try await describeLogDirectories(of: id).flatMap(\.replicas) {
             let (sum, overflow) = node.logBytes.addingReportingOverflow(max(0, replica.size))

@@ -3,8 +3,9 @@ internal import Health
 package import Model
 internal import WireMessages
 
-/// The collector of everything that the health model examines. `status`, `doctor`, `explain` and the console all use
-/// it. If a request fails, the snapshot contains the error, and the model reports the missing observation.
+/// The collector of all observations that the health model examines. `status`, `doctor`, `explain` and the console all
+/// use this collector. If a request for the topics, the quorum or a node's observations fails, the snapshot contains
+/// the error, and the model reports the missing observation.
 ///
 /// The inspector skips the brokers and the quorum that the probe has found unavailable, so that it does not wait for
 /// further timeouts during an outage.
@@ -28,7 +29,8 @@ package struct ClusterInspector: Sendable {
     ///
     /// - Parameters:
     ///   - probe: A probe that watches no topics.
-    ///   - readsTimestamps: True to also read the largest timestamp of each partition, which can only cause a note.
+    ///   - readsTimestamps: True to also read the largest timestamp of each partition. The timestamps can cause only
+    ///     findings of severity `note`.
     package func inspect(using probe: ClusterProbe, readsTimestamps: Bool = false) async
         -> ClusterProbe.Outcome
     {
@@ -49,7 +51,7 @@ package struct ClusterInspector: Sendable {
         return .snapshot(snapshot)
     }
 
-    /// Runs `operation` on a connection of its own to one server, so that no other server can delay it.
+    /// Runs `operation` on a separate connection to one server, so that no other server can delay the operation.
     private func request<Output: Sendable>(
         to address: ServerAddress, within timeout: Duration? = nil,
         _ operation: @Sendable (Admin) async throws(ClientError) -> Output
@@ -95,7 +97,7 @@ package struct ClusterInspector: Sendable {
         -> BrokerDetails
     {
         var details = BrokerDetails(reachability: snapshot.reachability[node.id] ?? .notProbed)
-        // A broker's health report proves its identity. Other brokers need a further request.
+        // A health report proves a broker's identity. A broker without a report needs a further request.
         if [.reachable, .notProbed].contains(details.reachability),
             snapshot.healthReport(of: node.id) == nil
         {
@@ -115,7 +117,7 @@ package struct ClusterInspector: Sendable {
         return details
     }
 
-    /// Finds out whether a fenced broker is running. If it is, its observations may show why it is fenced.
+    /// Checks whether a fenced broker is running. The observations of a running broker may show why it is fenced.
     private func details(ofFenced node: NodeDescription, in snapshot: ClusterSnapshot) async
         -> BrokerDetails
     {
@@ -161,7 +163,8 @@ package struct ClusterInspector: Sendable {
         }
     }
 
-    /// Returns the settings that the broker returns. It may lack some of them, or the user may not read them.
+    /// Returns the broker's configs whose value is a number of replicas. The result omits a config that the broker
+    /// lacks or that the user may not read, and is empty if the request fails.
     private static func replicaSettings(of broker: BrokerID, _ admin: Admin) async -> [String: Int]
     {
         let described = await Result { () async throws(ClientError) in
@@ -224,8 +227,8 @@ package struct ClusterInspector: Sendable {
         }
     }
 
-    /// Adds the replicas that reassignments are adding, if any replica is out of sync. If the request fails, the model
-    /// reports those replicas as lagging.
+    /// Adds the target replicas of ongoing reassignments to the snapshot. This method sends a request only if some
+    /// replica is out of sync. If the request fails, the model reports the target replicas as lagging.
     func addReassignments(to snapshot: inout ClusterSnapshot) async {
         guard let source = snapshot.source, !snapshot.isQuorumLost,
             snapshot.partitions.contains(where: { $1.inSyncReplicas.count < $1.replicas.count })

@@ -3,7 +3,7 @@ package import Health
 internal import Model
 internal import WireMessages
 
-/// The translation of the client's descriptions into the input of the health model. It makes no judgements.
+/// The translation of the client's descriptions into the input of the health model. The translation runs no checks.
 extension ClusterSnapshot {
     package var observations: ClusterObservations {
         var observed = ClusterObservations(clusterID: cluster.clusterID, now: now)

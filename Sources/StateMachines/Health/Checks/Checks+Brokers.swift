@@ -41,7 +41,7 @@ extension ClusterObservations {
         }
     }
 
-    /// Returns the remedies that bring these brokers back. None of them advises starting a broker that is running.
+    /// Returns the remedies that bring these brokers back. No remedy advises starting a broker that is running.
     func remedies(toRestore ids: some Sequence<BrokerID>) -> [Remedy] {
         let byState = Dictionary(grouping: ids) { processState(of: $0) }
         return ProcessState.allCases.compactMap { state in
@@ -55,8 +55,8 @@ extension ClusterObservations {
         }
     }
 
-    /// Returns the remedies for a broker that will not return. They are empty if the broker is running, or if one of
-    /// its partitions has no leader from which another broker could copy the records.
+    /// Returns the remedies for a broker that will not return. The list is empty if the broker is running, if the
+    /// quorum is lost, or if a partition of the broker has no other leader from which the records could be copied.
     func remedies(toReplace id: BrokerID) -> [Remedy] {
         let hosted = partitions.filter { $0.replicas.contains(id) }
         guard processState(of: id) != .running, !quorum.isLost,
@@ -153,8 +153,8 @@ extension ClusterObservations {
 
     // MARK: The brokers' own problems
 
-    /// Returns the reason why an unfenced broker cannot serve, or nil. Stale metadata counts as a reason only if no
-    /// other finding explains it.
+    /// Returns the reason why an unfenced broker cannot serve, or nil. Stale metadata counts as a reason only if
+    /// neither a lost quorum nor the broker's isolation explains why the metadata is stale.
     package func reportedProblem(of id: BrokerID) -> String? {
         guard let broker = broker(id), !broker.isFenced else { return nil }
         if let problem = broker.problem { return problem }
@@ -203,7 +203,8 @@ extension ClusterObservations {
     /// How far in the future a record timestamp may be before it is reported.
     private static let futureTimestampMax = Duration.minutes(1)
 
-    /// Reports clocks that differ from the observer's. These findings are notes, because that clock may be wrong.
+    /// Reports clocks that differ from the observer's clock. These findings are only notes, because the observer's
+    /// clock may be wrong.
     var clockFindings: [HealthFinding] {
         var findings: [HealthFinding] = []
         if let quorum = quorum.described, let time = quorum.leaderTime,

@@ -1,7 +1,7 @@
 internal import Model
 
-/// The checks of the failures that clients experience. These checks need no knowledge of the cause, so they also cover
-/// the faults that no other check knows.
+/// The checks of the failures that clients experience. These checks do not depend on the cause of a failure, so they
+/// also detect the faults that no other check covers.
 extension ClusterObservations {
     var clientFindings: [HealthFinding] {
         observedNodes.flatMap {

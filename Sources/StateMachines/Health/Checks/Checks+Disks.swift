@@ -12,7 +12,8 @@ extension ClusterObservations {
         }
     }
 
-    /// Returns the topic on this broker whose local segments duplicate the most remote bytes, or nil if none does.
+    /// Returns the topic that has the most bytes both on this broker's disks and in tiered storage, or nil if no topic
+    /// has such bytes.
     private func topicWithMostUploadedBytes(on id: BrokerID) -> Identifier? {
         let hosted = Set(partitions.filter { $0.replicas.contains(id) }.map(\.name))
         var bytes: [Identifier: Double] = [:]
@@ -26,7 +27,7 @@ extension ClusterObservations {
 }
 
 extension NodeObservations {
-    /// Reports the directories that have failed, that are out of bytes or inodes, or that will run out of them.
+    /// Reports the directories that have failed, or that have run out or will run out of bytes or inodes.
     ///
     /// - Parameters:
     ///   - leading: The partitions that the node leads.
@@ -37,7 +38,7 @@ extension NodeObservations {
         // If any directory has space, the observations do not show which partitions are affected.
         let rejectsAllWrites = directories.allSatisfy { $0.state == .offline || $0.isExhausted }
         let release = uploadedTopic.map { [Remedy.releaseUploadedSegments(of: $0)] } ?? []
-        // Lower retention would also delete the remote records, so it is no remedy for uploaded segments.
+        // Do not suggest a lower retention for uploaded segments, because it would also delete the remote records.
         let deletions: [Remedy] = [.purgeDeletedTopics] + (release.isEmpty ? [.lowerRetention] : [])
         return directories.flatMap { directory -> [HealthFinding] in
             guard directory.state != .offline else {
@@ -106,12 +107,12 @@ extension DirectoryObservation {
 
     /// The share of free bytes or inodes below which a disk is reported.
     private static let lowShare = 0.10
-    /// The time until a disk is expected to run out below which the disk is reported.
+    /// A disk is reported if it is expected to run out of bytes or inodes within this time.
     private static let notice = Duration.hours(24)
     /// The free bytes and inodes that a broker needs to accept appends and to roll a segment.
     private static let freeMin: (bytes: Int64, inodes: Int64) = (1 << 20, 8)
-    /// The free space that is sufficient for a node whose logs are smaller than the free space, whatever the disk's
-    /// size. Such a disk is mostly used by other files, as on a laptop, and a shorter retention would not free it.
+    /// A disk with at least this many free bytes is not reported as nearly full if the node's logs are smaller than the
+    /// free space. Such a disk is mostly used by other files, as on a laptop, so a shorter retention would not help.
     private static let sufficientFreeBytes: Int64 = 10 << 30
 
     /// True if the size of the node's logs decides whether the free space is reported.
@@ -127,7 +128,8 @@ extension DirectoryObservation {
         state == .offline || inodeLevel != .ample || byteLevel(logBytes: logBytes) != .ample
     }
 
-    /// A write also runs out of space if no inode is free. The inodes are the cause if they are scarcer than the bytes.
+    /// True if the inodes, and not the bytes, are the likely cause of a write that has run out of space. The file
+    /// system returns the same error in both cases, so this property compares the free shares of inodes and bytes.
     private var lacksInodes: Bool {
         guard let inodes, let bytes else { return false }
         return inodes.freeShare < min(Self.lowShare, bytes.freeShare)

@@ -57,7 +57,7 @@ extension MirrorObservation {
         ).about(partitions: failed.flatMap(\.partitions))
     }
 
-    /// Reports the topics whose logs ended before the cut when they failed over.
+    /// Reports the topics whose logs lacked some records of the mirror's cut when the topics failed over.
     private func incompleteFailoverFinding(_ progress: Progress) -> HealthFinding? {
         let incomplete = progress.topics.filter { $0.phase == .stopped && $0.failure != nil }
         guard !incomplete.isEmpty else { return nil }
@@ -69,7 +69,8 @@ extension MirrorObservation {
         ).about(partitions: incomplete.flatMap(\.partitions))
     }
 
-    /// Reports every other problem of the mirror. An unreachable source already explains the problems of the copy.
+    /// Reports an unfinished failover, or any other problem that the coordinator has listed. The other problems are
+    /// omitted while the source is unreachable, because `sourceFinding` already reports their cause.
     private func stallFinding(_ progress: Progress) -> HealthFinding? {
         let stopping = topics(in: .stopping)
         guard stopping.isEmpty else {
@@ -119,7 +120,7 @@ extension MirrorObservation {
         age.map { "; the newest cut is \($0.rounded) old" } ?? ""
     }
 
-    /// Joins the first messages into evidence, which has no final period.
+    /// Joins the first `messagesMax` messages into the evidence of a finding, which has no final period.
     private static func sentences(_ messages: [String]) -> String {
         let text = messages.prefix(messagesMax).joined(separator: " ")
         let omitted = messages.count - messagesMax

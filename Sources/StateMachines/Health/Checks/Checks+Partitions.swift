@@ -10,7 +10,7 @@ extension ClusterObservations {
             /// An eligible replica is running. The controller delays the election until it has compared that replica's
             /// log with the logs of the awaited brokers (decision 0138).
             case logComparison
-            /// An unclean election could choose a replica other than those on the awaited brokers.
+            /// The partition has a replica outside the awaited brokers, which an unclean election could choose.
             case hasOtherReplica
             case hasNoOtherReplica
         }
@@ -125,7 +125,8 @@ extension ClusterObservations {
         }
     }
 
-    /// Reports the replicas that are out of sync, by broker, and the partitions that reject writes because of them.
+    /// Reports the out-of-sync replicas of each broker, and the partitions that reject writes because too few replicas
+    /// are in sync.
     var underReplicationFindings: [HealthFinding] {
         let serving = Set(brokers.filter { !$0.isFenced }.map(\.id))
         var outOfSync: [BrokerID: [PartitionObservation]] = [:]

@@ -16,7 +16,7 @@ extension ClusterObservations {
         }
     }
 
-    /// The voters that could not help to commit a record, because they are absent or do not catch up.
+    /// The voters that cannot help to commit a record, because they are absent or do not catch up.
     package var inactiveVoters: Set<BrokerID> {
         Set(absentVoters).union(activeQuorum?.laggingVoters.map(\.id) ?? [])
     }
@@ -73,7 +73,8 @@ extension ClusterObservations {
         ]
     }
 
-    /// Reports the voters of a working quorum that do not count towards its majority, and an unsuitable size.
+    /// Reports the voters of a working quorum that do not count towards its majority. Also reports a quorum with a
+    /// single voter or with an even number of voters.
     var voterFindings: [HealthFinding] {
         guard let active = activeQuorum else { return [] }
         let (count, replaced) = (active.voters.count, active.replacedVoters)

@@ -1,6 +1,7 @@
 internal import Model
 
-/// The checks of the settings that determine the number of replicas. A risk that the settings accept is a note.
+/// The checks of the settings that determine the number of replicas. A risk that the operator has accepted through
+/// these settings is reported only as a note.
 extension ClusterObservations {
     var settingFindings: [HealthFinding] { excessiveSettingFindings + topicSettingFindings }
 

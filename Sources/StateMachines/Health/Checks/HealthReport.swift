@@ -1,6 +1,6 @@
 package import Model
 
-/// The health of a cluster. Every tool, page and metric that judges a cluster shows a part of this value.
+/// The health of a cluster. Every tool, console page and metric that reports on health shows a part of this value.
 package struct HealthReport: Sendable {
     /// All findings, the most severe first, and causes before their consequences.
     package let findings: [HealthFinding]
@@ -12,7 +12,7 @@ package struct HealthReport: Sendable {
 
     /// Runs all checks. This initializer is the health model.
     package init(_ cluster: ClusterObservations) {
-        // The order is causal. It decides the order of findings of equal severity.
+        // Causes precede their consequences in this list. Findings of equal severity keep this order.
         let checks: [[HealthFinding]] = [
             cluster.certificateFindings, cluster.quorumLossFindings, cluster.listenerFindings,
             cluster.agreementFindings, cluster.brokerProblemFindings, cluster.diskFindings,
@@ -34,7 +34,7 @@ package struct HealthReport: Sendable {
             ? nil : tolerances.first.map { tolerances.reduce($0) { $0.lowered(to: $1) } }
     }
 
-    /// The findings that make the cluster other than healthy.
+    /// The warnings and errors, which are the findings that prevent the verdict `healthy`.
     package var problems: [HealthFinding] { findings.filter { $0.severity > .note } }
 
     /// Returns the finding for a cluster in which no server responds.
@@ -54,12 +54,12 @@ package struct HealthReport: Sendable {
 
 /// The number of further failures of its in-sync replicas that a partition survives.
 package struct FailureTolerance: Hashable, Sendable {
-    /// The failures after which the partition still accepts writes with `acks=all`.
+    /// The number of further failures after which the partition still accepts writes with `acks=all`.
     package let writes: Int
-    /// The failures after which a running replica still has all committed records.
+    /// The number of further failures after which a running replica still has all committed records.
     package let records: Int
 
-    /// Returns the lower of the two values of each number.
+    /// Returns a tolerance with the lower `writes` and the lower `records` of the two tolerances.
     fileprivate func lowered(to other: FailureTolerance) -> FailureTolerance {
         FailureTolerance(writes: min(writes, other.writes), records: min(records, other.records))
     }
@@ -70,14 +70,15 @@ extension FailureTolerance {
     package init(of partition: PartitionObservation, without unresponsive: Set<BrokerID>) {
         let isLed = partition.leader != .none
         let copies = isLed ? partition.inSyncReplicas.count { !unresponsive.contains($0) } : 0
-        // An unknown minimum must not be mistaken for a low minimum.
+        // If `min.insync.replicas` is unknown, assume that no failure is tolerated instead of assuming the value 1.
         writes = partition.minInSync == nil ? 0 : max(0, copies - partition.requiredInSync)
         records = max(0, copies - 1)
     }
 }
 
 extension ClusterObservations {
-    /// Reports the parts of the cluster that were not observed, so that the verdict is not healthy without them.
+    /// Reports the parts of the cluster that were not observed, so that missing observations cannot result in the
+    /// verdict `healthy`.
     fileprivate var missingObservationFindings: [HealthFinding] {
         var findings: [HealthFinding] = []
         if let topicsFailure {
@@ -120,8 +121,8 @@ extension ClusterObservations {
         return findings + kafkaNodeFindings
     }
 
-    /// Reports the nodes that have no means to send their observations. The finding is only a note, because a cluster
-    /// with an Apache Kafka node could otherwise never be healthy.
+    /// Reports the nodes that cannot send their observations because Apache Kafka lacks the request. The finding is
+    /// only a note, because a cluster with an Apache Kafka node could otherwise never be healthy.
     private var kafkaNodeFindings: [HealthFinding] {
         let ids = nodes.filter { _, response in
             switch response {

@@ -5,7 +5,8 @@ package import Model
 package struct RecoveryConfirmation: Sendable {
     /// The brokers that have reported that the deletion hold covers them.
     package private(set) var examined: Set<BrokerID> = []
-    /// For each such broker that has set aside committed records, a description of the oldest entries.
+    /// For each broker in `examined` that has set aside committed records or has not finished listing them, a
+    /// description of these records.
     package private(set) var unservedRecords: [String] = []
 
     package init(_ nodes: [NodeObservations]) {

@@ -6,9 +6,10 @@ public struct HealthFinding: Hashable, Sendable {
     public enum Severity: String, Hashable, Sendable, Comparable, CaseIterable {
         /// The finding is informational, or describes a risk that the configuration accepts.
         case note
-        /// Clients succeed, but redundancy is missing, a failure is coming, or something could not be observed.
+        /// Client requests succeed, but redundancy is reduced, a failure is expected, or a part of the cluster could
+        /// not be observed.
         case warning
-        /// Clients fail, or acknowledged records are missing.
+        /// Client requests fail, or acknowledged records are missing.
         case error
 
         public static func < (a: Severity, b: Severity) -> Bool {
@@ -23,7 +24,7 @@ public struct HealthFinding: Hashable, Sendable {
     public let evidence: String
     /// The alternative actions. The actions that keep all data come first.
     package let remedies: [Remedy]
-    /// The broker on which every replica may be affected, if there is such a broker.
+    /// The broker that the finding concerns as a whole, so that any of its replicas may be affected, or nil.
     public private(set) var broker: BrokerID?
     /// The affected partitions, as far as they are known.
     public private(set) var partitions: [TopicPartition] = []
@@ -96,8 +97,9 @@ public struct HealthFinding: Hashable, Sendable {
             || check == ProgressCheck.selfAssigned.rawValue
     }
 
-    /// Returns the finding with only the `examined` partitions, whose replicas are on `hosts`. Returns nil if the
-    /// finding cannot affect these partitions. A finding about the whole cluster affects them only if it is an error.
+    /// Returns the finding restricted to the `examined` partitions, or nil if the finding cannot affect these
+    /// partitions. `hosts` are the brokers that have their replicas. A finding about the whole cluster affects the
+    /// partitions only if its severity is `error`.
     package func narrowed(to examined: Set<TopicPartition>, on hosts: Set<BrokerID>)
         -> HealthFinding?
     {
@@ -125,7 +127,8 @@ public struct HealthFinding: Hashable, Sendable {
 }
 
 extension [HealthFinding] {
-    /// For each check, the less severe checks whose findings can cause the findings of that check.
+    /// Maps a check to the less severe checks that can report its cause. For example, a fenced broker is only a
+    /// warning, but can cause a leaderless partition, which is an error.
     private static let milderCauses: [HealthCheck: [HealthCheck]] = [
         .belowMinISR: [.fencedBroker, .underReplicated], .leaderless: [.fencedBroker],
     ]
@@ -151,9 +154,9 @@ package enum HealthVerdict: String, Sendable {
     case healthy
     /// No problem was found, but a part of the cluster could not be observed.
     case unverified
-    /// Clients succeed, but redundancy is missing or a failure is coming.
+    /// Client requests succeed, but redundancy is reduced or a failure is expected.
     case degraded
-    /// Clients fail, or acknowledged records are missing.
+    /// Client requests fail, or acknowledged records are missing.
     case unavailable
 
     package init(_ findings: [HealthFinding]) {

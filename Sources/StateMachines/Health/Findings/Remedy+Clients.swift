@@ -4,6 +4,8 @@ package import Model
 extension Remedy {
     // MARK: Transactions
 
+    /// Returns the remedy that lets the application commit its open transaction.
+    ///
     /// Flink and similar systems keep a transaction open from one checkpoint to the next. A job that is restored from a
     /// checkpoint commits the transactions of that checkpoint, and never writes their records again.
     package static func letApplicationCommit(within remaining: Duration?) -> Remedy {
@@ -114,6 +116,8 @@ extension Remedy {
     package static let deleteGroup = discarding(
         "the group's committed offsets", "delete the group if it is no longer needed")
 
+    /// Returns the remedy for a group whose committed offsets may not show its progress.
+    ///
     /// Flink, Spark and similar systems assign partitions themselves, keep their positions in their own checkpoints,
     /// and commit offsets only at a checkpoint or not at all.
     package static func observeUntilCheckpoint(_ group: Identifier) -> Remedy {

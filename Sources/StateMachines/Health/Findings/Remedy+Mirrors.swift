@@ -2,7 +2,8 @@ internal import Model
 
 /// The remedies for cluster mirrors.
 extension Remedy {
-    /// The largest number of topics that a printed command names. The next finding names the remaining topics.
+    /// The largest number of topics that a printed command names. After the operator has run the command, the next
+    /// report names the remaining topics.
     private static let mirroredTopicsMax = 20
 
     private static func command(for mirror: Identifier, _ flags: String) -> String {

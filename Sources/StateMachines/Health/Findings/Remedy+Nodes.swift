@@ -112,7 +112,8 @@ extension Remedy {
                 + "\(setting.formattedAsShellOption("add-config"))=KEYSTORE")
     }
 
-    /// A controller without the broker role does not receive the dynamic configs that the tools set through a broker.
+    /// Returns the remedy for the certificate of a dedicated controller. The remedy needs a restart, because such a
+    /// controller does not receive the dynamic configs that the tools set through a broker.
     static func renewCertificate(ofController id: BrokerID) -> Remedy {
         .keepingData(
             "write a renewed certificate to the key store of controller \(id.rawValue), and restart that controller"

@@ -85,7 +85,7 @@ extension Remedy {
     // MARK: Records
 
     /// Returns the remedies for records that a replica on broker `id` lacks or cannot read. If `id` is nil, the
-    /// remedies refer to the broker that logs them.
+    /// remedies refer to "this broker", for use in the broker's own log.
     package static func forDamagedRecords(of partition: TopicPartition?, on id: BrokerID?)
         -> [Remedy]
     {

@@ -1,10 +1,10 @@
 package import Model
 
-/// The recent measurements of the free bytes or the free inodes of one file system, from which it estimates when they
-/// will run out.
+/// The recent measurements of the free bytes or the free inodes of one file system, and an estimate of when the file
+/// system will run out of that resource.
 ///
-/// Retention frees space in steps. The estimate therefore compares the *most* that was free in the older half of the
-/// history with the most that was free in the newer half, so that a cycle of growth and deletion is not a trend.
+/// Retention frees space in steps. The estimate therefore compares the *maximum* free amount in the older half of the
+/// history with the maximum in the newer half, so that a cycle of growth and deletion does not count as a trend.
 package struct CapacityHistory: Sendable {
     /// The length of the interval that one stored sample covers.
     static let resolution = Duration.minutes(1)
@@ -13,10 +13,10 @@ package struct CapacityHistory: Sendable {
     static let samplesMax = 240
     /// The age at which the latest measurement no longer counts as an observation.
     static let ageMax = Duration.minutes(2)
-    /// The longest time for which an estimate is returned.
+    /// The longest remaining time that an estimate reports. A longer estimate is returned as nil.
     private static let horizon = Duration.hours(24 * 365)
 
-    /// The start of each interval, and the most that was free during that interval.
+    /// The start of each interval, and the maximum free amount during that interval.
     private var samples: [(start: Instant, free: Int64)] = []
     private var latest: (capacity: Capacity, time: Instant)?
 

@@ -16,7 +16,8 @@ package struct ClusterObservations: Sendable {
     /// The observer's wall-clock time.
     package var now: Timestamp
     /// The node that has made these observations for its metrics, or nil for an observer outside the cluster. A node
-    /// leaves the other nodes and the voters to the metrics of those nodes and of the quorum leader.
+    /// does not report on other nodes, because their own metrics cover them. Only the quorum leader reports on the
+    /// voters.
     package var observingNode: BrokerID?
     /// The registered brokers, sorted by ID.
     package var brokers: [BrokerObservation] = []

@@ -5,6 +5,9 @@ package import TextFormats
 /// A cluster mirror, as one broker of the destination observes it (decision 0440).
 ///
 /// Every broker knows the mirror's name and its coordinator from the metadata. Only the coordinator adds the progress.
+///
+/// A *cut* is a transactionally consistent set of offsets, to which a failover truncates the mirrored partitions
+/// (decision 0380).
 package struct MirrorObservation: Hashable, Sendable {
     /// The progress of one mirrored topic. A value is nil if it is unknown, or if the topic has failed over.
     package struct Topic: Hashable, Sendable {
@@ -26,7 +29,8 @@ package struct MirrorObservation: Hashable, Sendable {
         package var topics: [Topic] = []
         /// The reason why the coordinator cannot reach the source.
         package var sourceFailure: String?
-        /// The conditions that stop the copying, the cuts or a failover, except for the failures of topics.
+        /// The conditions that stop the copying, the computation of new cuts or a failover. `Topic.failure` reports the
+        /// failures of individual topics instead.
         package var problems: [String] = []
         /// The conditions that weaken a guarantee.
         package var warnings: [String] = []
@@ -70,7 +74,7 @@ extension MirrorObservation.Topic {
         failure = topic.failure.isEmpty ? nil : topic.failure
         guard phase != .stopped else { return }
         cutAge = topic.cutAgeMs < 0 ? nil : .milliseconds(topic.cutAgeMs)
-        // The last known end of an unreachable source would suggest that the destination has every record.
+        // The lag is unknown if the source is unreachable, because its last known end offsets may be outdated.
         lag = isSourceReachable ? topic.partitions.map(\.lag).total : nil
         // A partition that is not being copied had all records of the source at the time of the cut.
         lagTime = topic.partitions.compactMap { partition -> Duration? in
@@ -95,8 +99,8 @@ extension [Int64?] {
 extension ClusterObservations {
     /// The mirrors in the order of their names, each with its coordinator's progress if that progress was observed.
     ///
-    /// A fenced or isolated broker has stale metadata, so its observations of mirrors are ignored. A node leaves the
-    /// mirrors that other brokers coordinate to the metrics of those brokers.
+    /// A fenced or isolated broker has stale metadata, so its observations of mirrors are ignored. If the observer is a
+    /// node, the list omits the mirrors that other brokers coordinate, because the metrics of those brokers cover them.
     package var mirrors: [MirrorObservation] {
         let current = observedNodes.filter { node in
             broker(node.id).map { !$0.isFenced && !$0.isIsolated } ?? false

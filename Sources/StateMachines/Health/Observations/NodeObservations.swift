@@ -26,7 +26,7 @@ package struct NodeObservations: Hashable, Sendable {
         package let broker: BrokerID
         /// The log directory whose disk is slow, or nil if the network link to the broker is slow.
         package let path: String?
-        /// The time that the slow replicas and the other replicas need to acknowledge records.
+        /// The time that the slow replicas need to acknowledge records. `reference` is the time of the other replicas.
         package let latency: Duration
         package let reference: Duration
 
@@ -44,7 +44,8 @@ package struct NodeObservations: Hashable, Sendable {
     /// The node's wall-clock time.
     package var now: Timestamp
     package var directories: [DirectoryObservation] = []
-    /// The size of the node's logs in bytes. Several directories can share a file system, so all of them count.
+    /// The total size in bytes of the logs in all of the node's directories. The size is not kept per directory,
+    /// because several directories can share a file system.
     package var logBytes: Int64 = 0
     package var certificates: [Certificate] = []
     /// The reason why connections to the broker's advertised address fail, as long as no client has reached the broker.
@@ -97,7 +98,7 @@ package struct Capacity: Hashable, Sendable {
     var freeShare: Double { Double(free) / Double(max(total, 1)) }
 }
 
-/// The writes or the reads of a partition that a broker has been unable to serve without interruption.
+/// The writes or the reads of a partition that have been failing continuously on a broker.
 package struct FailingRequests: Hashable, Sendable {
     package enum Operation: String, CaseIterable, Sendable {
         case write, read
@@ -169,6 +170,7 @@ package struct SetAsideSummary: Hashable, Sendable {
         }
     }
 
-    /// True for the line with which a broker reports the deletion hold. Its `entries` counts the pending scans.
+    /// True for the line with which a broker reports that its deletions are suspended until a quorum recovery is
+    /// confirmed (decision 0301). In that line, `entries` is the number of log directories with a pending scan.
     var reportsDeletionHold: Bool { impact == "unconfirmed" }
 }

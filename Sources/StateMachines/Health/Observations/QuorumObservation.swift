@@ -41,7 +41,7 @@ package struct QuorumObservation: Sendable {
             lastCaughtUp: Timestamp
         ) {
             (self.id, self.directoryID, self.logEnd) = (id, directoryID, logEnd)
-            // Other negative values from a server could overflow the subtractions of these times.
+            // Clamp negative times to `.none` (-1), because a lower value from a server could overflow a subtraction.
             (self.lastFetch, self.lastCaughtUp) = (max(lastFetch, .none), max(lastCaughtUp, .none))
         }
     }

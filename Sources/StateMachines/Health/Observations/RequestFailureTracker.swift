@@ -8,7 +8,7 @@ package import Model
 package struct RequestFailureTracker: Sendable {
     /// The longest gap between two failures of one streak.
     static let gapMax = Duration.seconds(10)
-    /// The time after its latest failure for which a streak is reported.
+    /// The time for which a streak is still reported after its latest failure.
     static let reportedAgeMax = Duration.seconds(3)
     /// The maximum number of streaks that are tracked at the same time. Further partitions are ignored.
     static let streaksMax = 1_000
@@ -26,7 +26,8 @@ package struct RequestFailureTracker: Sendable {
 
     private var streaks: [Key: Streak] = [:]
     private var serviceStreaks: [FailingService.Kind: Streak] = [:]
-    /// The high watermark of each partition whose leader has records above it, by the index of the partition's loop.
+    /// For each event loop index, the high watermarks of the partitions that the loop leads and that have uncommitted
+    /// records.
     private var uncommitted: [Int: [TopicPartition: Offset]] = [:]
 
     package init() {}
@@ -96,7 +97,8 @@ package struct RequestFailureTracker: Sendable {
 }
 
 extension FailingService.Kind {
-    /// The longest gap between two failures of one streak. Clients look for a coordinator about once a second, and two
-    /// failovers must not count as one streak. librdkafka waits for up to 15 s before it connects again.
+    /// The longest gap between two failures of one streak. The gap for coordinators is short, because clients look for
+    /// a coordinator about once a second, and two failovers must not count as one streak. The gap for connections is
+    /// long, because librdkafka waits for up to 15 s before it connects again.
     fileprivate var gapMax: Duration { self == .coordinator ? .seconds(3) : .seconds(15) }
 }

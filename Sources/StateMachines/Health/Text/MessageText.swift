@@ -52,7 +52,7 @@ extension Identifier {
         return "'" + text.unicodeScalars.map { $0 == "'" ? #"'\''"# : String($0) }.joined() + "'"
     }
 
-    /// Returns `--option name`. If the name starts with a dash, the form `--option=name` keeps it from being an option.
+    /// Returns `--option name`, or `--option=name` if the name starts with a dash and would be parsed as an option.
     func formattedAsShellOption(_ option: String) -> String {
         "--\(option)\(text.hasPrefix("-") ? "=" : " ")\(shellWord)"
     }
