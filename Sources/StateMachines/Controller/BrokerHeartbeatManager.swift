@@ -21,7 +21,8 @@ struct BrokerHeartbeatManager: Sendable {
         var isConnectionLost = false
         /// The time at which the controller fences the broker unless another heartbeat arrives.
         var deadline: Instant
-        /// The deadline that has already passed, while the controller postpones the fencing (decision 0357).
+        /// The original deadline that the broker has missed, or nil unless the controller is postponing the broker's
+        /// fencing (decision 0357).
         var missedDeadline: Instant?
         /// The highest metadata offset that the broker has reported as replayed.
         var metadataOffset: Offset = .none
@@ -175,15 +176,16 @@ struct BrokerHeartbeatManager: Sendable {
         return state.missedDeadline ?? (state.deadline <= now ? state.deadline : nil)
     }
 
-    /// Moves the deadline of an expired broker, which still counts as expired until its next heartbeat.
+    /// Moves the deadline of a broker whose session has expired. The session still counts as expired until the broker's
+    /// next heartbeat.
     mutating func postponeFencing(of broker: BrokerID, until deadline: Instant) {
         guard var state = heartbeatStates[broker] else { return }
         (state.missedDeadline, state.deadline) = (state.missedDeadline ?? state.deadline, deadline)
         heartbeatStates[broker] = state
     }
 
-    /// Returns the unfenced brokers that may have failed. Such a broker has lost its connection, has sent no heartbeat
-    /// to this controller, or has sent none for half of its session.
+    /// Returns the *silent* brokers, which are the unfenced brokers that may have failed. Such a broker has lost its
+    /// connection, has never sent a heartbeat to this controller, or has sent no heartbeat for half of its session.
     func silentBrokers(at now: Instant) -> Set<BrokerID> {
         let silent = heartbeatStates.filter { _, state in
             guard state.canExpire else { return false }

@@ -43,8 +43,8 @@ extension Controller {
     ///
     /// The balancer's configs are kept if they are omitted, and `balancer.state` is ignored. A client that replaces
     /// other configs must not cancel a drain, or write back the state that it read earlier. The configs of a quorum
-    /// recovery are kept too, so that such a client does not confirm the recovery, and so is the state of tiered
-    /// storage.
+    /// recovery are also kept, so that such a client does not confirm the recovery by accident. The same applies to the
+    /// configs that store the state of tiered storage.
     public mutating func replaceConfigs(
         _ resources: [(resource: ConfigResource, configs: [(name: String, value: String?)])],
         validateOnly: Bool, isForwarded: Bool = true

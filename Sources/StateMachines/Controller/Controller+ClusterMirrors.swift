@@ -4,14 +4,14 @@ public import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The changes of cluster mirrors (decision 0380). The brokers decide what changes. The controller applies each change
-/// atomically, and only to the revision of the mirror from which the broker has derived that change.
+/// The operations that change cluster mirrors (decision 0380). A broker computes each change from a revision of the
+/// mirror. The controller applies the change atomically, and only if the mirror still has that revision.
 extension Controller {
-    /// The amount by which a failover raises the leader epochs. A client that moves from the source may have seen
-    /// later epochs of the source, and ignores metadata with a lower epoch.
+    /// The amount by which a failover raises the leader epochs. A client that moves over from the source cluster may
+    /// have seen later epochs there, and would ignore metadata with a lower epoch.
     static let failoverEpochMargin: Int32 = 1_000
-    /// The distance between the highest mirrored producer ID and the next ID that a failover assigns. The distance
-    /// covers the IDs that the source has assigned to producers without copied records.
+    /// The gap between the highest mirrored producer ID and the next ID that this cluster assigns after a failover. The
+    /// gap skips the IDs of the source cluster's producers whose records the mirror has not copied.
     static let failoverProducerIDMargin: Int64 = 1_000_000_000
     /// The highest leader epoch that a change may request, so that later elections cannot overflow the epoch.
     private static let mirroredEpochMax = Int32.max - 1_000_000
@@ -50,8 +50,8 @@ extension Controller {
         }
         for topic in change.topics { try apply(topic, ofMirror: name, in: &draft) }
         if let acls = change.acls { try replaceAcls(ofMirror: name, with: acls, in: &draft) }
-        // A mirror that is created again must not repeat the revisions of its predecessor. Each revision has taken at
-        // least one offset of the metadata log.
+        // A recreated mirror must not reuse the revisions of the deleted mirror. Each revision takes at least one
+        // offset of the metadata log, so the log's next offset is higher than all earlier revisions.
         let next = revision.map { $0 + 1 } ?? image.position.lastOffset.rawValue + 1
         draft.setState(ClusterMirror.Key.revision, to: "\(next)", in: resource)
         guard draft.records.count <= recordsMax else { throw Self.tooManyPartitions }
@@ -168,7 +168,7 @@ extension Controller {
                 return false
             }
         }
-        // The mirror's coordinator reports the configs that still differ afterwards.
+        // If the configs are rejected together, apply them one by one. The mirror's coordinator reports the rest.
         guard !entries.isEmpty, !attempt(entries) else { return }
         for entry in entries { _ = attempt([entry]) }
     }
@@ -197,7 +197,7 @@ extension Controller {
             }
         }
         let creation = try createAcls(wanted)
-        // Without a rejected DENY rule, the other ACLs could grant more than the source grants.
+        // Fail if any ACL is rejected. If a DENY rule were missing, the other ACLs could grant more than at the source.
         if let error = creation.response.compactMap({ $0 }).first { throw error }
         for case .accessControlEntry(let record) in creation.records {
             draft.append(.accessControlEntry(record))
@@ -217,8 +217,9 @@ extension MetadataDraft {
         return highest
     }
 
-    /// Raises each lower leader epoch of a topic to `epoch`. A partition record replaces the whole partition, whereas a
-    /// change record can only increment the epoch.
+    /// Raises the leader epoch of each partition of a topic to at least `epoch`. This method writes a
+    /// `PartitionRecord`, which replaces the whole partition, because a `PartitionChangeRecord` can only increment the
+    /// epoch.
     fileprivate mutating func raiseLeaderEpochs(of id: TopicID, to epoch: LeaderEpoch) {
         guard let topic = image.topic(id) else { return }
         topic.forEachPartition { number, partition in
@@ -229,7 +230,8 @@ extension MetadataDraft {
         }
     }
 
-    /// Makes the cluster assign only producer IDs that are far above `highest`.
+    /// Moves the next producer ID to `failoverProducerIDMargin` above `highest`, unless the next ID already exceeds
+    /// `highest`.
     fileprivate mutating func reserveProducerIDs(upTo highest: Int64) {
         guard highest >= image.nextProducerID.rawValue, highest < .max / 2,
             let broker = image.allBrokers.first

@@ -4,18 +4,20 @@ internal import Model
 /// The handling of brokers that fail at the same time, as in a power loss (decision 0357).
 ///
 /// If the controller removed such brokers from an ISR one after the other, it would have to assume that the last broker
-/// has committed records alone. The partition would then wait for that one broker. The controller therefore removes a
-/// broker only when another member of the ISR is known to be alive, or else removes all members in one change.
+/// has committed records alone. The partition would then stay offline until that particular broker returns. The
+/// controller therefore removes a single broker only when another member of the ISR is known to be alive. Otherwise the
+/// controller removes all members in one change.
 extension Controller {
     /// The longest time by which the controller delays a fencing while it waits for the other members of an ISR.
     static let jointFailureWaitMax = Duration.seconds(2)
-    /// The interval at which the controller checks whether that wait is over.
+    /// The interval at which the controller checks whether a delayed fencing can proceed.
     static let jointFailureCheckInterval = Duration.milliseconds(20)
 
-    /// Returns the other members of the ISRs that contain `broker` and no broker that is known to be alive.
+    /// Returns the *silent peers* of `broker`. These are the other members of each ISR that contains `broker` and in
+    /// which no other member is known to be alive.
     func silentPeers(of broker: BrokerID, now: Instant) -> Set<BrokerID> {
         guard image.hasEligibleLeaderReplicas, let liveness = active?.liveness else { return [] }
-        // Apache Kafka's brokers send heartbeats too rarely for their silence to be evidence.
+        // An Apache Kafka broker sends heartbeats too rarely for a missing heartbeat to indicate a failure this early.
         let silent = liveness.silentBrokers(at: now).filter {
             $0 != broker && image.broker($0)?.isMartlet == true
         }
@@ -30,8 +32,9 @@ extension Controller {
         return peers.subtracting([broker])
     }
 
-    /// Fences a broker whose session has expired, together with its silent peers. If the session of a silent peer has
-    /// not expired yet, this method only postpones the broker's deadline.
+    /// Fences a broker whose session has expired, together with its silent peers whose sessions have also expired.
+    /// While the session of a silent peer has not expired, this method postpones the fencing for up to
+    /// `jointFailureWaitMax`.
     mutating func fenceExpiredBroker(_ broker: BrokerID, now: Instant)
         -> ControllerResult<TimerTaskOutcome>
     {

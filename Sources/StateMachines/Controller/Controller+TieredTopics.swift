@@ -3,12 +3,13 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The controller's part in the deletion and the attachment of tiered topics.
+/// The controller's part in deleting tiered topics, and in *attaching* a topic, which creates the topic from segments
+/// that are already in a bucket (decision 0372).
 extension Controller {
     private static let deletedTopicsConfig = "remote.log.storage.deleted.topics"
     /// The maximum number of IDs in `deletedTopicsConfig`. That many IDs fit into one config value.
     private static let deletedTieredTopicsMax = 1_000
-    /// The highest first leader epoch of an attached topic, which leaves enough epochs for its elections.
+    /// The highest initial leader epoch of an attached topic. The limit leaves enough epochs for later elections.
     private static let attachedEpochMax = LeaderEpoch(Int32.max / 2)
 
     /// The configs that the legacy AlterConfigs keeps if a client omits them.

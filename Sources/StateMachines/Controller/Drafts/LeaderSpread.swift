@@ -1,15 +1,15 @@
 internal import Model
 
-/// The leaderships that each broker has gained in one controller operation. The counts spread the partitions of a
-/// failed broker evenly over the other brokers (decision 0356).
+/// The number of partition leaderships that each broker has gained in one controller operation. The controller uses
+/// these counts to spread the partitions of a failed broker evenly over the other brokers (decision 0356).
 struct LeaderSpread {
     private var gained: [BrokerID: Int] = [:]
 
     mutating func recordElection(of broker: BrokerID) { gained[broker, default: 0] += 1 }
 
-    /// Returns the next leader among the `replicas` that may lead. The preferred replica wins if it may lead, because
-    /// the leadership would return to it later. Otherwise the replica with the fewest gained leaderships wins, and
-    /// ties follow the order of `replicas`.
+    /// Returns the next leader among the `replicas` that may lead. This method chooses the preferred replica if
+    /// possible, because the leadership would return to that replica later. Otherwise it chooses the replica with the
+    /// fewest gained leaderships. Ties follow the order of `replicas`.
     func nextLeader(of replicas: [BrokerID], mayLead: (BrokerID) -> Bool) -> BrokerID? {
         if let preferred = replicas.first, mayLead(preferred) { return preferred }
         return replicas.filter(mayLead).min { gained[$0, default: 0] < gained[$1, default: 0] }

@@ -4,8 +4,8 @@ internal import Model
 
 /// The records that store the state of deleted topics (`DeletedTopic`) and of cluster mirrors (`ClusterMirror`).
 extension MetadataDraft {
-    /// Sets one config of a resource that stores such state, or removes it if `value` is nil. Appends no record if the
-    /// config already has that value.
+    /// Sets one config in the state of a deleted topic or a cluster mirror, or removes the config if `value` is nil.
+    /// Appends no record if the config already has that value.
     mutating func setState(_ key: String, to value: String?, in resource: ConfigResource) {
         guard image.config(key, of: resource) != value else { return }
         append(.config(ConfigRecord(resource.kind, resource.name, key, value)))
@@ -16,7 +16,7 @@ extension MetadataDraft {
         setState(key, toParts: parts, in: ConfigResource(deletedTopic: topic))
     }
 
-    /// Stores the `configValues()` of a message in a resource that stores such state.
+    /// Stores the `configValues()` of a message in the state of a deleted topic or a cluster mirror.
     mutating func setState(_ key: String, toParts parts: [String], in resource: ConfigResource) {
         var index = 0
         while index < parts.count || image.config("\(key).\(index)", of: resource) != nil {
@@ -41,7 +41,7 @@ extension MetadataDraft {
         removeState(ConfigResource(deletedTopic: id))
     }
 
-    /// Removes all configs of a resource that stores such state.
+    /// Removes all configs that store the state of a deleted topic or a cluster mirror.
     mutating func removeState(_ resource: ConfigResource) {
         for key in image.config(of: resource).keys { setState(key, to: nil, in: resource) }
     }

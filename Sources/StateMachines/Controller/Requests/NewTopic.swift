@@ -14,8 +14,8 @@ public struct NewTopic: Sendable {
     public var assignments: [(partition: Int32, replicas: [BrokerID])]
     /// The topic config overrides. A nil value is rejected with INVALID_CONFIG.
     public var configs: [(name: String, value: String?)]
-    /// The ID and the first leader epoch of a topic that continues its segments in a bucket (decision 0372), or nil for
-    /// a topic with a new ID.
+    /// The topic ID and the initial leader epoch of a topic that is created from existing segments in a bucket
+    /// (decision 0372), or nil for a topic that gets a new ID.
     public var attachment: (id: TopicID, leaderEpoch: LeaderEpoch)?
 
     public init(
