@@ -98,7 +98,8 @@ package final class BrokerLifecycleManager {
     var readyToServe: (() -> Void)?
     /// Called when the controlled shutdown has finished and the process may stop.
     var shutdownCompleted: (() -> Void)?
-    /// Called after each failed registration of a duplicate, with true if the active controller has responded.
+    /// Called after each registration that has failed while another process uses this broker's ID. The argument is true
+    /// if the active controller has responded.
     var duplicateRejected: ((_ hasReachedController: Bool) -> Void)?
     /// Called with the reason when the broker cannot join the cluster.
     var failed: ((String) -> Void)?

@@ -111,7 +111,8 @@ package final class ControlPlane {
         }
     }
 
-    /// Makes the node stop if a restore wrote `bootstrap` and the cluster was restored differently.
+    /// Makes the node stop if it was restored from a backup with a different restore plan than the cluster. `bootstrap`
+    /// contains the node's own plan. See `RestorePlanCheck`.
     package func checkRestorePlan(in bootstrap: [MetadataRecord]) {
         publisher.restorePlanCheck = RestorePlanCheck(bootstrap: bootstrap)
         publisher.failed = { [weak self] in self?.failed?($0) }
@@ -403,7 +404,7 @@ extension ControlPlane: QuorumListener {
         channel.controllerChanged(to: leadership.leader, endpoint, awaitsResponses: true)
         lifecycle?.controllerChanged(to: leadership.leader, endpoint)
         if leadership.leader != nil { controllerRegistration?.register() }
-        // A broker opens once it is unfenced. A controller-only node is open while it knows the quorum leader.
+        // A controller-only node can serve while it knows the quorum leader. `BrokerServer` sets this for a broker.
         if !node.configuration.isBroker { node.isOpen = leadership.leader != nil }
         let leader = leadership.leader
         for shard in servingShards { shard.post { $0.controllerID = leader } }

@@ -24,7 +24,7 @@ package final class MetadataPublisher {
     /// The last replayed offset, including the records of an open metadata transaction.
     package private(set) var replayedOffset = Offset.none
     private var applied: [Offset]
-    /// The offset of the first published image since which this broker has been unfenced, or nil while it is fenced.
+    /// The offset of the published image in which this broker most recently became unfenced, or nil while it is fenced.
     private var unfencedSince: Offset?
     private var isArmed = false
     /// Determines when the publisher may send its first metadata image to the shards.
@@ -221,7 +221,8 @@ package final class MetadataPublisher {
         published?(delta)
     }
 
-    /// Passes the deletion hold to the set-aside store, before a shard can set records aside because of `image`.
+    /// Passes the state of the `DeletionHold` to the `SetAsideRegistry`. This must happen before a shard can set
+    /// records aside because of `image`.
     private func publishDeletionHold(of image: MetadataImage) {
         let wasHeld = node.setAside.isDeletionHeld == true
         let isHeld = image.deletionHold.covers(node.configuration.nodeID)

@@ -98,7 +98,8 @@ public final class Authorizer: Sendable {
                 isAllowed = true
             }
         }
-        // DELETE on the cluster overrides the ACLs of every topic, so only an ACL can grant that permission.
+        // DELETE on the cluster overrides the ACLs of every topic, so it requires an explicit ACL, even with
+        // `allow.everyone.if.no.acl.found`.
         if kind == .cluster, operation == .delete { return isAllowed }
         return isAllowed || !hasAcl && settings.allowsEveryoneIfNoAclFound
     }

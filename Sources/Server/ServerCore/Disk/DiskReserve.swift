@@ -3,11 +3,12 @@ internal import Model
 public import Ports
 internal import Synchronization
 
-/// The `.martlet_reserve` file of a log directory, which reserves disk space for the writes that keep a node with a
-/// full disk in the cluster and its records readable (decision 0358).
+/// The `.martlet_reserve` file of a log directory, which reserves disk space for essential writes (decision 0358).
+/// These writes let a node with a full disk stay in the cluster and keep its records readable.
 ///
-/// When such a write runs out of space, the file shrinks by one step. Each `Purpose` must leave a part of the reserve
-/// to the more important purposes. All other appends on that disk are blocked until the reserve has been restored.
+/// The reserve consists of `stepCount` equal *steps*. When an essential write runs out of space, the file shrinks by
+/// one step. Each `Purpose` must leave a part of the reserve to the more important purposes. All other appends on that
+/// disk are blocked until the reserve has been restored.
 ///
 /// If the file system has a fixed number of inodes, each step also holds one inode in the form of an empty file.
 public final class DiskReserve: Sendable {
@@ -89,8 +90,8 @@ public final class DiskReserve: Sendable {
     /// Returns the path of the empty file that holds the inode of a step. The steps are numbered from 0.
     private func inodePath(ofStep step: Int64) -> String { "\(path).\(step)" }
 
-    /// Returns false if a more important purpose has begun to use its own part of the reserve. The free space of the
-    /// disk then belongs to that purpose.
+    /// Returns true if writes for `purpose` may proceed. Returns false if a more important purpose has begun to use its
+    /// own part of the reserve, because the disk's free space is then kept for that more important purpose.
     public func admits(_ purpose: Purpose) -> Bool {
         heldSteps.withLock { $0 >= purpose.keptSteps }
     }
@@ -104,7 +105,7 @@ public final class DiskReserve: Sendable {
             let file = try fileSystem.open(path, .create)
             defer { file.close() }
             try file.preallocate(upTo: size)
-            // The next startup reads the held space from the file length.
+            // Set the file length, from which the next startup determines how much space the reserve holds.
             try file.truncate(to: size)
             steps = Self.stepCount
         }
@@ -118,7 +119,7 @@ public final class DiskReserve: Sendable {
             releasing()
             steps -= 1
             if reservesInodes { try fileSystem.removeTree(inodePath(ofStep: steps)) }
-            // The last step also frees the file's inode. An operator may have removed the file to free space.
+            // Remove the file at the last step to free its inode. An operator may already have removed the file.
             guard steps > 0, fileSystem.exists(path) else {
                 try fileSystem.removeTree(path)
                 return true

@@ -55,7 +55,7 @@ public final class SetAsideRegistry: Sendable {
     /// Requests a scan of the log directories, after an entry was completed or a log was renamed as a stray log.
     public func requestScan() { changes.add(1, ordering: .acquiringAndReleasing) }
 
-    /// Records that the entries of a log directory include all changes up to `changeCount`. The value is negative
+    /// Records that a scan of a log directory has covered all scan requests up to `changeCount`. Pass a negative value
     /// before the first scan, and nil for a directory that is no longer scanned.
     public func recordScan(of directory: String, upTo changeCount: Int?) {
         scannedChanges.withLock { $0[directory] = changeCount }
@@ -110,7 +110,7 @@ public final class SetAsideRegistry: Sendable {
     /// A line with the impact `unconfirmed` reports that the deletion hold covers this broker. Its count is the number
     /// of log directories whose entries may be incomplete, because a scan is pending.
     public var summary: String {
-        // This value is read first, so that a scan which ends meanwhile cannot make an incomplete list look complete.
+        // Count the pending scans first. Otherwise a concurrent scan could make an incomplete list look complete.
         let pendingScans = scannedChanges.withLock { $0.values.count { $0 < changeCount } }
         var lines = SetAsideImpact.allCases.compactMap { impact -> String? in
             let found = entries(with: impact)

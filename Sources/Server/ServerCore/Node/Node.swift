@@ -175,8 +175,8 @@ public final class Node: Sendable {
         set { rawState.store(newValue.rawValue, ordering: .releasing) }
     }
 
-    /// True if the node can serve requests. A broker can once its listeners accept connections. A controller-only
-    /// node can while the quorum has a leader.
+    /// True if the node can serve requests. For a broker, this is the case once its listeners accept connections. For a
+    /// controller-only node, this is the case while the quorum has a leader.
     public var isOpen: Bool {
         get { open.load(ordering: .acquiring) }
         set { open.store(newValue, ordering: .releasing) }

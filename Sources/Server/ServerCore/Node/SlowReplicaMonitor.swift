@@ -35,10 +35,10 @@ public final class SlowReplicaMonitor: Sendable {
         hasSlowReplicas.load(ordering: .acquiring) ? state.withLock { $0.published } : []
     }
 
-    /// True if the detector needs no measurements below `threshold`.
+    /// True if the detector tracks no disk or link, so that measurements below `threshold` would have no effect.
     public var isIdle: Bool { state.withLock { $0.detector.isIdle } }
 
-    /// Passes measurements to the detector. They take effect at the end of the interval.
+    /// Passes measurements to the detector, which evaluates them at the end of its current interval.
     public func record(_ event: (inout SlowReplicaDetector) -> Void) {
         guard threshold != nil else { return }
         state.withLock { event(&$0.detector) }

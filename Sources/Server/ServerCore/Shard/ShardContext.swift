@@ -100,8 +100,9 @@ extension ShardContext {
     /// True if this broker must keep the records that `image` would make it delete, because `image` comes from an
     /// unconfirmed quorum recovery (decision 0301).
     ///
-    /// Every deletion that the metadata causes must check this property. Retention, compaction and expiry wait. A
-    /// replica that must give up records to take its assigned role sets those records aside.
+    /// Every deletion that the metadata causes must check this property. While the property is true, retention,
+    /// compaction and expiry are suspended. A replica that must remove records to take its assigned role sets those
+    /// records aside instead of deleting them.
     public var isDeletionHeld: Bool { image.deletionHold.covers(nodeID) }
 
     /// True if the finalized `share.version` enables share groups (KIP-932).
