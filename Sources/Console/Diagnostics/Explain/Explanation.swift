@@ -34,7 +34,8 @@ public struct Explanation: Sendable {
     /// The condition of the topic, partition or group. If several conditions apply, the first in this order is
     /// reported.
     public enum State: String, Sendable {
-        /// Clients cannot read or write some partition or some of its records, or the group has no coordinator.
+        /// Clients cannot read from or write to a partition, some of a partition's records are unreadable, or the group
+        /// has no coordinator.
         case unavailable
         case rebalancing
         /// Records that existed when the observation began were still unconsumed or unreadable when it ended.

@@ -2,8 +2,8 @@ internal import ClientRuntime
 internal import Health
 internal import Model
 
-/// The checks of `martlet explain` that need the progress that was measured during the observation. Each check is a
-/// pure function of the collected evidence. The health model supplies all other findings.
+/// The checks of `martlet explain` that depend on how offsets advanced during the observation. Each check is a pure
+/// function of the collected evidence. The health model supplies all other findings.
 enum ExplanationChecks {
     /// The maximum number of members, replicas or transactions that are reported individually.
     static let mentionsMax = 5

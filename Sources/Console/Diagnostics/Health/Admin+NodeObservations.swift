@@ -10,7 +10,8 @@ extension Admin {
     /// Returns a broker's observations of itself. For Apache Kafka, the result contains only the log directories.
     package func observeNode(_ id: BrokerID) async throws(ClientError) -> NodeObservations {
         let query = LogDirsQuery(tag: NodeObservations.tag, subjects: [])
-        // A new leader of a tiered partition starts to load its metadata when it receives the first request.
+        // A new leader of a tiered partition starts to load the remote log metadata when it receives the first request,
+        // so repeat the query until the metadata is loaded.
         let json = try await query.send(to: .node(id), using: self) { json in
             NodeObservations(json)?.tieredPartitions.contains(where: \.isLoading) != true
         }

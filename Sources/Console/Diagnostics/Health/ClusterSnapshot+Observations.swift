@@ -35,12 +35,12 @@ extension ClusterSnapshot {
     /// True if no controller is active, or if the active controller has lost its majority and is about to resign.
     package var isQuorumLost: Bool { quorumState.isLost }
 
-    /// The number of partitions whose leader reports that it has no usable log.
+    /// The number of partitions whose log is unusable according to the health report of their leader.
     package var unusableLogCount: Int {
         unfencedBrokers.reduce(0) { $0 + (healthReport(of: $1.id)?.unusableLogCount ?? 0) }
     }
 
-    /// Returns the report with which a broker has responded, or nil if the broker runs Apache Kafka.
+    /// Returns the health report in a broker's response, or nil if the broker has not responded or runs Apache Kafka.
     func healthReport(of broker: BrokerID) -> BrokerHealthReport? {
         views.filter { $0.cluster.clusterID == cluster.clusterID }
             .compactMap(\.cluster.healthReport).first { $0.brokerID == broker }

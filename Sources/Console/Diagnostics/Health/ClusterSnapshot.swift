@@ -44,7 +44,7 @@ package struct ClusterSnapshot: Sendable {
     package var addingReplicas: [TopicPartition: Set<BrokerID>] = [:]
     /// The responses to the requests for each node's observations of itself.
     package var nodes: [BrokerID: NodeResponse] = [:]
-    /// Each broker's configs whose value is a number of replicas.
+    /// For each broker, the configs whose value is a replica count, such as a replication factor.
     var replicaSettings: [BrokerID: [String: Int]] = [:]
     /// The largest record timestamp of each partition, if its leader returned the timestamp.
     package var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []

@@ -14,7 +14,7 @@ final class ClientIdentity: Sendable {
     let registry: RegistryConnection?
     /// The cached observations for the health model, which the overview and the topic pages poll.
     let health: CachedValue<ClusterProbe.Outcome>
-    /// The same observations with the record timestamps, as `martlet doctor` collects them.
+    /// The cached observations that also include the record timestamps, as `martlet doctor` collects them.
     let doctor: CachedValue<ClusterProbe.Outcome>
 
     init(_ configuration: ClientConfiguration, runtime: ClientRuntime, _ settings: ConsoleSettings)
