@@ -205,7 +205,7 @@ extension BrokerServer {
         }
     }
 
-    /// Returns the decisions with which the logs that `loop` owns were recovered. Call only on that loop.
+    /// Returns the branches that the recovery planner has taken for the logs that `loop` owns. Call only on that loop.
     public func recoveryBranches(on loop: any EventLoop) -> Set<RecoveryBranch> {
         guard let shard = shards.first(where: { $0.loop === loop }) else { return [] }
         return Set(

@@ -62,7 +62,8 @@ public final class BrokerServer: Sendable {
     ///   - resolveVariables: Replaces the config provider variables in dynamic configs.
     ///   - startHTTPServer: Starts the server behind `http.listener`. If it is nil, the node has no such listener.
     ///   - tieredStorage: The object store and the metadata client. If it is nil, the broker has no tiered storage.
-    ///   - mirroring: The client of the source clusters of mirrors. If it is nil, the broker copies no records.
+    ///   - mirroring: The client that reads from the source clusters of mirrors. If it is nil, the broker mirrors no
+    ///     records.
     ///   - serving: Called once, on the metadata loop, when the node starts to serve.
     ///   - failed: Called with a message after a fatal error. The caller should print it and exit.
     public static func start(

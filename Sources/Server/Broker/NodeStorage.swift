@@ -29,8 +29,8 @@ final class NodeStorage {
         self.bootstrap = bootstrap
     }
 
-    /// Sets up the reserve of a log directory. If the disk is already full, a part of the space that the previous
-    /// process reserved is released immediately.
+    /// Reserves disk space in a log directory (`DiskReserve`). If the disk is already full, this method instead
+    /// releases a part of the space that the previous process reserved, so that the logs can be opened.
     private static func reserveSpace(
         in directory: LogDirectoryHandle, _ all: [LogDirectoryHandle], _ fileSystem: any FileSystem,
         _ log: Log
@@ -84,7 +84,7 @@ final class NodeStorage {
             } catch  where handle === metadataDirectory.handle {
                 throw StartError(LogDirectory.errorMessage(for: .file(error), at: handle.path))
             } catch {
-                // Loading the logs of this directory takes it offline if its disk has failed.
+                // Continue to start. If the disk has failed, the log loader takes the directory offline.
                 log.warn("diskReserveFailed", ["directory": handle.path, "cause": error])
             }
         }

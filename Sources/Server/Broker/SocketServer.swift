@@ -13,7 +13,7 @@ internal import Telemetry
 /// and removes broker listeners when the dynamic config `listeners` changes.
 ///
 /// The controller listeners listen at once, because the quorum needs them. The broker listeners listen only after
-/// `startListening`, so a client that can connect to a starting broker can also use it.
+/// `startListening`, so a starting broker accepts no client connection before it can serve requests.
 final class SocketServer: ListenerManager {
     /// The switch that stops a closed listener from admitting the connections that it has already accepted.
     private final class Admission: Sendable {
@@ -73,7 +73,7 @@ final class SocketServer: ListenerManager {
         }
     }
 
-    /// Makes the broker listeners listen. After an error, the caller must stop the node.
+    /// Starts to accept connections on the broker listeners. After an error, the caller must stop the node.
     func startListening() throws(StartError) {
         do throws(NetworkError) {
             try state.withLock { state throws(NetworkError) in

@@ -39,7 +39,7 @@ package final class ClientConnection: ConnectionHandler {
     package var heartbeatSender: BrokerID?
     /// True if the fetches on this connection come from a follower.
     package var isFromFollower = false
-    /// True once the health model knows that this connection has produced or fetched records.
+    /// True once a Produce, Fetch or ShareFetch request has completed on this connection (see `recordAsClient`).
     private var isRecordedAsClient = false
     package let server: RequestDispatcher
     let connection: any Connection
@@ -271,7 +271,8 @@ package final class ClientConnection: ConnectionHandler {
         for fetch in parkedFetches { fetch.interrupt() }
     }
 
-    /// Informs the health model of the first request that shows that a client has used an advertised address.
+    /// Reports a client's first Produce, Fetch or ShareFetch request to the health model. Clients send these requests
+    /// only to an advertised address, so such a request proves that the address is reachable.
     private func recordAsClient(if header: RequestHeader) {
         let api = header.apiKey
         guard api == .produce || api == .fetch || api == .shareFetch else { return }

@@ -39,7 +39,8 @@ public final class RequestContext: Sendable {
     /// The request's `request_percentage` accounting, or nil if the client has no such quota.
     package let quota: RequestQuota?
     private let origin: Origin
-    /// The observer of the request's outcome. Nil for the request inside an Envelope, which the broker observes.
+    /// The observer of the request's outcome. Nil for the request inside an Envelope, because the forwarding broker
+    /// observes that request.
     private let monitor: RequestMonitor?
     /// True if the earlier requests on the connection have shown that the peer is another node.
     private let isFromNode: Bool
@@ -299,8 +300,8 @@ extension RequestContext {
             receivedAt: receivedAt)
     }
 
-    /// Passes the errors in `response` to the `RequestMonitor`. Only a handler that encodes the response itself must
-    /// call this method.
+    /// Passes the errors in `response` to the `RequestMonitor`. `respond` calls this method, so a handler needs to call
+    /// it only if the handler encodes the response itself.
     package func recordOutcome(_ response: some ResponseMessage) {
         var errors = ResponseErrors()
         response.collectErrors(into: &errors)

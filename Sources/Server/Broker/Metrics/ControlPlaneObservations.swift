@@ -8,8 +8,8 @@ internal import Ports
 internal import Raft
 internal import ServerCore
 
-/// The part of a node's view of the cluster that only the metadata loop can read. That loop only copies the image, and
-/// another loop examines its partitions.
+/// The part of a node's view of the cluster that only the metadata loop can read. The metadata loop only copies the
+/// metadata image, and another loop examines the image's partitions.
 struct ControlPlaneObservations: Sendable {
     let image: MetadataImage
     let quorum: QuorumState
@@ -28,7 +28,7 @@ struct ControlPlaneObservations: Sendable {
         if let description = raft.description(wallTime: loop.wallTime) {
             quorum = .described(QuorumObservation(description))
         } else if reachesNoLeader, !controlPlane.hasPeerWithController {
-            // A tool draws the same conclusion if no broker that it reaches has contact to a controller.
+            // The tools also report no leader if none of the reachable brokers is in contact with a controller.
             quorum = .noLeader
         } else {
             quorum = .unknown(reason: "this node is not the quorum leader")

@@ -20,7 +20,7 @@ final class HealthSeries {
     private let shards: [LoopBound<Shard>]
     private let storage: BrokerStorage
     private let loop: any EventLoop
-    /// The shards that have not returned their part. They receive no further request until they do.
+    /// The shards that have not returned their observations yet. These shards receive no further request until then.
     private var busyShards: Set<Int> = []
     private var isControlPlaneBusy = false
 
@@ -58,7 +58,7 @@ final class HealthSeries {
         }
     }
 
-    /// Calls `done` on another loop. It receives nil if the node has not created its control plane yet.
+    /// Calls `done` on another loop. `done` receives nil if the node has not created its control plane yet.
     private func observeControlPlane(
         _ done: @escaping @Sendable (ControlPlaneObservations?) -> Void
     ) {

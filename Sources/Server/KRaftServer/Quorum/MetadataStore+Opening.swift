@@ -5,9 +5,9 @@ package import Ports
 internal import Raft
 
 extension MetadataStore {
-    /// Opens the node's metadata store. If the log has lost synced records, a controller truncates
-    /// it there, fetches the rest from the other voters, and does not vote until it has caught up. A sole voter has no
-    /// other copy and fails to start.
+    /// Opens the node's metadata store. If the log has lost synced records, a controller truncates the log at the first
+    /// lost record, fetches the remaining records from the other voters, and does not vote until it has caught up. A
+    /// sole voter has no other copy and fails to start.
     package static func open(
         in directory: String, _ configuration: NodeConfiguration, on fileSystem: any FileSystem,
         now: Timestamp
@@ -85,7 +85,8 @@ extension MetadataStore {
         var hasPartitions = false
         var hasLostVote = false
         do throws(LogError) {
-            // A replica persists its term before it appends its first record.
+            // A replica writes the `quorum-state` file before it appends its first record. A log with records but
+            // without that file therefore means that the stored term and vote were lost.
             if log.logEndOffset > .zero { hasLostVote = try files.readQuorumState() == nil }
             for path in partitionDirectories where isEmpty && !isRestored && !hasPartitions {
                 hasPartitions = try !LogDirectory.logs(in: path, on: fileSystem).isEmpty
@@ -109,8 +110,8 @@ extension MetadataStore {
         return isRolledBack
     }
 
-    /// Returns true if the log ends below the offset that the high watermark checkpoints store for it, for example
-    /// because the metadata directory was restored from an old snapshot. Otherwise sets `checkpointedEnd`.
+    /// Returns true if the log ends below the metadata offset in the high watermark checkpoints, for example because
+    /// the metadata directory was restored from an old disk snapshot. Otherwise, this method sets `checkpointedEnd`.
     private func detectRollback(_ partitionDirectories: [String])
         throws(MetadataStoreError) -> Bool
     {

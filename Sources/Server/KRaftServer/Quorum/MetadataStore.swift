@@ -44,7 +44,8 @@ package final class MetadataStore {
     let openedAt: Timestamp
     package let dataLossMarker: DataLossMarker
     let newVoterMarker: NewVoterMarker
-    /// The offset that the high watermark checkpoints stored for the metadata log at startup, if the log reaches it.
+    /// The metadata offset that the high watermark checkpoints contained at startup. Zero if the log ended below that
+    /// offset.
     var checkpointedEnd = Offset.zero
     /// The disk space reserved for the metadata log.
     package var reserve: DiskReserve?
@@ -73,7 +74,7 @@ package final class MetadataStore {
                 .metadata, topicID: .metadata, in: files.directory, configuration: segments,
                 salvage: salvage,
                 on: fileSystem, now: now)
-            // `open` has recorded any loss in the data loss marker.
+            // Any loss is already recorded in the data loss marker, so the log does not need to track the loss as well.
             try log.clearLoss()
             // Flush the recovered log, because elections must be based on durable data.
             try log.flush()

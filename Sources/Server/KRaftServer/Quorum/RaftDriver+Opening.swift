@@ -7,8 +7,8 @@ internal import Records
 
 /// Recovery of the Raft state from disk at startup.
 extension RaftDriver {
-    /// The offset below which the local log is both committed and synced. The log never again ends below this offset
-    /// unless it has lost records.
+    /// The offset below which the local log is both committed and synced. If the log later ends below this offset, the
+    /// log has lost records.
     package var committedDurableEnd: Offset {
         max(store.checkpointedEnd, query { min($0.highWatermark ?? .zero, $0.log.durableEnd) })
     }

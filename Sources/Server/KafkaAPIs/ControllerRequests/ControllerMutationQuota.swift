@@ -68,7 +68,7 @@ final class ControllerMutationQuota {
         return true
     }
 
-    /// The throttle time of the response. A strict quota throttles only a request of which it has rejected a mutation.
+    /// The throttle time of the response. With a strict quota, the time is zero unless a mutation was rejected.
     var throttleTime: Duration { isStrict && !hasRejected ? .zero : consume(0) }
 
     private func consume(_ partitions: Double) -> Duration {

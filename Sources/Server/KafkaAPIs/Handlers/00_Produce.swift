@@ -178,7 +178,7 @@ private struct FlattenedProduceRequest {
                 let outcome = outcomes[position]
                 entry.partitionResponses.append(.init(partition.index, outcome, version))
                 if outcome.error != .none, entry.name.isEmpty {
-                    // Only the server log uses the name, because this version of the response has no such field.
+                    // Set the name for the server log. This version of the response encodes only the topic ID.
                     entry.name = image.topic(TopicID(topic.topicID))?.name ?? ""
                 }
                 if version >= currentLeaderFrom { leaders.add(outcome.currentLeader) }

@@ -86,8 +86,8 @@ enum DeleteTopicsHandler {
         }
     }
 
-    /// Returns whether the client passes the authorization of one topic. As in Kafka, DELETE on the cluster permits the
-    /// deletion of every topic, and DESCRIBE on a topic is enough to learn that the topic does not exist.
+    /// Returns whether the client's request to delete one topic is authorized. As in Kafka, DELETE on the cluster
+    /// permits the deletion of every topic, and DESCRIBE on a topic is enough to learn that the topic does not exist.
     private static func isAuthorized(
         toDelete name: Identifier, in image: MetadataImage, _ access: RequestAuthorizer?
     ) -> Bool {

@@ -25,8 +25,9 @@ enum AlterReplicaLogDirsHandler {
         /// The reason why the target directory accepts no replica, or nil if the directory is usable.
         let targetError: ErrorCode?
 
-        /// The error that does not depend on the state of the replica. The name of the future log's directory must
-        /// contain the whole topic name, because a restarted broker derives the partition from the directory name.
+        /// The error that rejects the move regardless of the replica's state, or nil. A topic is invalid if its name is
+        /// too long for the name of the future log's directory, because a restarted broker derives the partition from
+        /// that directory name.
         var requestError: ErrorCode? {
             LogDirectoryName.future(name, .zero).hasPrefix("\(name).")
                 ? targetError : .invalidTopicException

@@ -17,7 +17,8 @@ internal import WireMessages
 extension DescribeLogDirsHandler {
     private typealias ControllerResponse = (id: BrokerID, response: NodeResponse)
 
-    /// The time within which a controller must respond. It is shorter than the timeout of the tools.
+    /// The time within which a controller must respond. This time is shorter than the tools' request timeout, so that a
+    /// tool still receives the responses of the other controllers.
     private static let controllerTimeout = Duration.milliseconds(1_500)
 
     /// Requests the observations of the dedicated controllers, and relays them to the client (decision 0405). Clients

@@ -19,7 +19,7 @@ extension DescribeLogDirsHandler {
     /// Responds with this node's observations for the health model (decision 0360).
     static func describeHealth(_ scope: RequestScope) {
         let (context, shard) = (scope.context, scope.shard)
-        // A tool sends this request only to the advertised address.
+        // Tools send this request only to the advertised address, so the request proves that the address is reachable.
         shard.context.node.health.recordClient(context.header.clientID)
         let collector = ResultCollector<ShardObservations>(count: shard.peers.count) { shards in
             shard.observeNode(with: shards) { field in
@@ -51,7 +51,7 @@ extension Shard {
     }
 }
 
-/// The part of a node's observations that needs the partitions of one data loop.
+/// The part of a node's observations that is computed from the partitions of one data loop.
 package struct ShardObservations: Sendable {
     let logBytes: Int64
     let tieredPartitions: [TieredPartitionStatus]

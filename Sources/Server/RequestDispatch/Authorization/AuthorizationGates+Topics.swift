@@ -134,7 +134,7 @@ extension RequestAuthorizer {
     func authorize(
         _ operation: AclOperation, topic name: Identifier, _ id: UUID, _ scope: RequestScope
     ) -> Bool {
-        // A version without topic IDs can have an empty name, which is authorized like any other name.
+        // In a request version without topic IDs, an empty topic name is authorized like any other name.
         guard name.isEmpty, scope.identifiesTopicsByID else {
             return authorize(operation, .topic, name)
         }

@@ -7,7 +7,7 @@ package import Wire
 /// The detector therefore reports a failure only after it has recurred for a minimum time, and then once per
 /// `reportInterval`.
 package struct RepeatedFailureDetector {
-    /// The properties that make two failures the same failure.
+    /// The identity of a failure. Failed requests with equal keys count as one recurring failure.
     package struct Key: Hashable, Sendable {
         package let api: ApiKey
         /// The error, or `.none` if the client has received neither records nor an error.
@@ -73,8 +73,8 @@ package struct RepeatedFailureDetector {
         return Report(count: history.count, duration: now - history.start)
     }
 
-    /// Returns true if the failure has paused for much longer than its requests were apart before. A client that
-    /// retries keeps a similar pace, whereas two short incidents have a pause between their bursts of retries.
+    /// Returns true if the time since the latest failed request is much longer than the mean interval between the
+    /// earlier failed requests. A client retries at a steady rate, so a long pause separates two distinct incidents.
     private static func hasEnded(_ history: History, at now: Instant) -> Bool {
         guard history.count > 1 else { return now - history.latest > gapMax }
         let meanInterval = (history.latest - history.start) / (history.count - 1)

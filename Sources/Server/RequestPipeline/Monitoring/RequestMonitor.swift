@@ -8,9 +8,8 @@ private import Synchronization
 internal import Telemetry
 internal import Wire
 
-/// The observer of the responses to the connections of one shard. It logs the failures that clients keep getting,
-/// reports unavailable coordinators to the health model, and writes the audit log. Any event loop may call its
-/// methods.
+/// The observer of the responses that one shard sends to its clients. It logs recurring request failures, reports
+/// unavailable coordinators to the health model, and writes the audit log. Any event loop may call its methods.
 package final class RequestMonitor: Sendable {
     /// The properties of a request that the monitor logs.
     struct Request {
@@ -121,7 +120,7 @@ package final class RequestMonitor: Sendable {
         fields.append("client", request.header.clientID ?? "")
         fields.append("peer", request.peer)
         if let cause = cause() { fields.append("cause", cause) }
-        // One fault often affects many partitions, which then share one line.
+        // One fault often affects many partitions, so the log's rate limit is keyed only by the API and the error.
         log.write(.warn, event, peer: "\(key.api) \(key.error)", fields)
     }
 
@@ -166,7 +165,7 @@ package final class RequestMonitor: Sendable {
 }
 
 extension ResponseErrors.Entry {
-    /// The maximum number of characters of a name in `resource`. Clients choose the names.
+    /// The maximum number of characters of a name in `resource`. The limit is needed because clients choose the names.
     private static let nameLengthMax = 255
 
     /// The resource as text, such as `orders-3`.
