@@ -48,8 +48,9 @@ struct CommittedRecords {
         return nil
     }
 
-    /// Returns true if compaction may remove the record. The checks of `read_committed` consumers cover tombstones and
-    /// transactions, whose removal depends on the time and on the transaction's outcome.
+    /// Returns true if compaction may remove the record. The result is always true for tombstones and transactional
+    /// records, whose removal depends on the time and on the transaction's outcome. The checks of `read_committed`
+    /// consumers cover those records instead.
     private func mayBeRemoved(_ record: RecordFingerprint) -> Bool {
         record.value == nil || record.isTransactional
             || record.key.flatMap { newest[$0] }.map { $0 > record.offset } ?? false

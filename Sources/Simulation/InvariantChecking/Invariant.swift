@@ -202,7 +202,7 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// A finding names the cause if clients cannot write or read for 30 seconds, if acknowledged records are missing,
     /// or if one more failure would stop the quorum.
     case outagesAreReported
-    /// A minute after the last fault, only the findings remain that need an operator.
+    /// A minute after the last fault, the only remaining findings are those that need an operator.
     case findingsEnd
 
     // Liveness invariants of the whole run.

@@ -97,7 +97,7 @@ public final class InvariantChecker {
 
     public func report(_ rule: Invariant, _ cause: String) { violationLog.report(rule, cause) }
 
-    /// Ignores all other invariants from now on, because the next fault loses committed changes.
+    /// Checks only `rules` from now on. A run calls this method before a fault that loses committed changes.
     package func checkOnly(_ rules: Set<Invariant>) { violationLog.checkedRules = rules }
 
     /// Ends the replication checks of a topic that a cluster mirror is about to manage. A failover and a failback

@@ -7,7 +7,7 @@ internal import SimulatedIO
 /// The checker's view of the journal entries of one log directory that would survive a power loss. It is updated
 /// incrementally.
 final class OnDiskJournalView {
-    /// A batch in a live group.
+    /// A batch in a live journal group, which is a group that the journal has not released yet.
     struct Batch {
         let groupPosition: Int
         let view: RecordBatchView
@@ -83,7 +83,8 @@ final class OnDiskJournalView {
                         fingerprint: BatchFingerprint(batch)))
             }
         } catch {
-            // The rest of the entry is not durable as batches, so a check reports those batches as missing.
+            // Skip the rest of an entry that cannot be parsed. The durability checks then report its batches as
+            // missing.
         }
     }
 }

@@ -111,7 +111,7 @@ final class OnDiskLogView {
         do throws(DecodeError) {
             return try ManifestHead(decoding: block.payload)
         } catch {
-            // Replay writes no entry to a log whose head is invalid.
+            // Journal replay writes no entry to a log whose manifest head is invalid.
             return nil
         }
     }

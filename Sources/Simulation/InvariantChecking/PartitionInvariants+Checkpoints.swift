@@ -81,8 +81,9 @@ extension PartitionInvariants {
             "\(prefix), which leaves \(left) of the \(kept) bytes to retain")
     }
 
-    /// Records that DeleteRecords has succeeded for the records below `offset`. Checks that each replica that may be
-    /// elected has applied the deletion, because few runs go on to elect a replica that has missed it.
+    /// Records that DeleteRecords has succeeded for the records below `offset`. This method also checks at once that
+    /// every electable replica has applied the deletion. Few runs later elect a replica that has missed the deletion,
+    /// so checking only the leaders would rarely find the bug.
     func recordDeletion(_ key: PartitionKey, upTo offset: Offset) {
         guard let track = partitionStates[key], let epoch = latestTenure(of: key)?.epoch,
             offset > track.deletion?.offset ?? .zero

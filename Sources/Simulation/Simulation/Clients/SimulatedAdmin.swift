@@ -34,7 +34,8 @@ public final class SimulatedAdmin: @unchecked Sendable {
 
     /// Creates a topic. The request goes to `node` if one is given, and otherwise to any broker.
     ///
-    /// - Parameter attachment: The ID and the first leader epoch of a topic that continues its segments in a bucket.
+    /// - Parameter attachment: The topic ID and the first leader epoch, if the new topic adopts the segments in a
+    ///   bucket.
     public func createTopic(
         _ name: Identifier, partitionCount: Int32, replicationFactor: Int16 = 3,
         settings: [(name: String, value: String)] = [], through node: BrokerID? = nil,

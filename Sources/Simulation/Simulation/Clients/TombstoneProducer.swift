@@ -3,8 +3,8 @@ internal import ClientRuntime
 internal import Model
 internal import Ports
 
-/// A producer that writes each key of a compacted topic once, and deletes most keys soon afterwards. A key that returns
-/// after its deletion therefore stays visible, because no later record hides it.
+/// A producer that writes each key of a compacted topic once, and deletes most keys soon afterwards. If a bug makes a
+/// deleted key reappear, the key stays visible to the checks, because no later record overwrites it.
 final class TombstoneProducer: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
     private static let interval = Duration.milliseconds(100)

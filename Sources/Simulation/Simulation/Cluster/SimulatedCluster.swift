@@ -68,8 +68,8 @@ public final class SimulatedCluster {
         }
     }
 
-    /// The journal sizes that the seeds use in turn, unless the plan sets a size. The rings are small, so that they
-    /// wrap and fill. The size 0 disables the journal.
+    /// The journal sizes in bytes, which consecutive seeds use in turn unless the plan sets a size. The sizes are
+    /// small, so that the journal's ring buffer wraps around and fills up. The size 0 disables the journal.
     static let journalSizes = [0, 256 << 10, 2 << 20, 64 << 10, 512 << 10]
 
     private static func configuration(

@@ -46,7 +46,7 @@ public final class SimulatedNode: @unchecked Sendable {
     private var servers: [(server: BrokerServer, loops: [SimulatedLoop])] = []
     /// The bucket of the node's tiered storage, or nil if the node has no tiered storage.
     var objectStore: SimulatedObjectStore?
-    /// The time until which `start` has no effect, because the host is away.
+    /// The time until which `start` has no effect, which simulates a host that stays down.
     var absentUntil = Instant.zero
     /// The decisions that the recovery planner has made for this node's partitions.
     private(set) var recoveryBranches: Set<RecoveryBranch> = []
@@ -232,7 +232,8 @@ public final class SimulatedNode: @unchecked Sendable {
 
     private func logging() -> Logging {
         let name = "node \(id.rawValue)" + (isDuplicate ? " (duplicate)" : "")
-        // The level must not depend on the timeline, because the summaries of partition events use timers.
+        // The log level must not depend on whether the timeline is recorded. The log summarizes partition events with
+        // timers, so another level would change the simulation's trace.
         return Logging(
             level: .info,
             clock: { [time, clock] in clock.time(at: time) }

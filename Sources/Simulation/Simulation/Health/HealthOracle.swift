@@ -7,14 +7,15 @@ internal import SimulatedIO
 ///
 /// - `Invariant.outagesAreReported`: If clients cannot write or read for `outageMax`, if acknowledged records are
 ///   missing, or if one more failure would stop a quorum of at least three voters, a finding names the cause.
-/// - `Invariant.findingsEnd`: Within `recoveryMax` after the last fault, only the findings remain that need an
-///   operator.
+/// - `Invariant.findingsEnd`: Within `recoveryMax` after the last fault, the only remaining findings are those that
+///   need an operator.
 ///
 /// The oracle assumes that the clients reach every running broker.
 final class HealthOracle {
     static let outageMax = Duration.seconds(30)
     static let recoveryMax = Duration.seconds(60)
-    /// The time that clients may need to notice a recovery. A finding may therefore end this long before its outage.
+    /// The time that clients may need to notice a recovery. A finding may therefore end this long before the clients
+    /// see the end of the outage.
     private static let clientDelay = Duration.seconds(10)
     private static let interval = Duration.seconds(1)
 
@@ -137,7 +138,8 @@ final class HealthOracle {
         return found
     }
 
-    /// The voters according to the quorum leader, each with the node that still has the voter's disk.
+    /// The voters according to the quorum leader, each represented by its node. An element is nil if the voter's disk
+    /// was replaced.
     private var voters: [SimulatedNode?] {
         var keys: [ReplicaKey] = []
         cluster.controller?.runOnMetadataLoop { keys = $0.quorumVoters }
@@ -200,7 +202,7 @@ final class HealthOracle {
     }
 }
 
-/// The oracle as a part of a swarm run. Random faults end within seconds, so the oracle also makes some faults last.
+/// The oracle as a part of a swarm run. Random faults end within seconds, so the oracle also prolongs some faults.
 extension HealthOracle: SwarmPart {
     /// The time without progress after which a client may be affected by an outage.
     private static let stallMin = Duration.seconds(2)

@@ -6,7 +6,7 @@ extension SimulatedCluster {
     /// Returns the observations that `martlet status` would collect, or nil if no broker would respond to it.
     ///
     /// Each node supplies the view that its metrics use. The nodes are read directly instead of through the network, so
-    /// observing a cluster does not change its history.
+    /// observing a cluster does not change the simulation's trace.
     func observeHealth() -> ClusterObservations? {
         var views: [BrokerID: ClusterObservations] = [:]
         for node in nodes where !node.isPaused {

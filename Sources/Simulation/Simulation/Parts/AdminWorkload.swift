@@ -21,7 +21,7 @@ final class AdminWorkload {
     var lowersMinISRWhileLeaderPaused = false
     /// If false, the workload only moves replicas and deletes records.
     var changesTopics = true
-    /// The features of which the workload has requested an operation.
+    /// The features for which the workload has requested at least one operation.
     private(set) var usedFeatures: Set<Feature> = []
     /// The end time of the current scripted scenario, which other operations would disturb.
     private var scenarioEnd = Instant.zero

@@ -33,10 +33,10 @@ enum Fault: String, CaseIterable, Sendable {
     /// Bits of a broker's transaction indexes flip while the broker is down.
     case transactionIndexDamage
     case checkpointFailure, descriptorShortage
-    /// One broker's disk or link is so slow, and for so long, that the cluster must work around it.
+    /// One broker's disk or link is so slow, and for so long, that the cluster must stop depending on that broker.
     case slowBroker
 
-    /// The faults that are in effect last until the health model must have reported their outage.
+    /// The current faults are prolonged until the deadline by which the health model must report their outage.
     case lastingOutage
 
     // Tiered storage and backup.
@@ -61,7 +61,8 @@ enum Fault: String, CaseIterable, Sendable {
         case random
         /// When a certain event occurs, such as a log truncation.
         case triggered
-        /// At a random step, after the run has healed the other faults. The episode advances the time by itself.
+        /// At a random step, after the run has healed the other faults. An episode is a scripted sequence of events,
+        /// which advances the simulated time itself.
         case episode
         /// After the run has verified its records, because the fault loses acknowledged changes.
         case last
@@ -86,7 +87,7 @@ enum Fault: String, CaseIterable, Sendable {
         }
     }
 
-    /// A run can select the fault only if the run has at least one of these features, or if the list is empty.
+    /// The features of which a run needs at least one to select this fault. Empty if any run can select the fault.
     var prerequisites: [Feature] {
         let table: [Fault: [Feature]] = [
             .storeErrors: [.tiering, .backup], .storeOutage: [.tiering],

@@ -5,7 +5,8 @@ internal import SimulatedIO
 
 /// The faults that damage a file of a broker while that broker is down, so that log recovery must find the damage.
 extension FaultInjector {
-    /// The number of bytes at the start of a file in which a bit may flip. A journal has only zeros after its groups.
+    /// The number of bytes at the start of a file in which a bit may flip. The limit exists because the unused end of a
+    /// journal contains only zeros.
     private static let damageableBytesMax = 128 << 10
 
     /// Returns whether the fault has taken effect, or nil if `fault` does not damage such a file.

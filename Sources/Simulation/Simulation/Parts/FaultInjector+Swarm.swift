@@ -1,7 +1,7 @@
 internal import Model
 internal import SimulatedIO
 
-/// The faults of nodes, disks and links as a part of a swarm run.
+/// The part of a swarm run that injects faults into nodes, disks and links.
 extension FaultInjector: SwarmPart {
     func heal() { healAllFaults() }
 
@@ -26,7 +26,7 @@ extension FaultInjector: SwarmPart {
         return actions[fault]?() != nil
     }
 
-    /// Returns whether the fault has taken effect, or nil if it is not a fault of a disk.
+    /// Returns whether the fault has taken effect, or nil if `fault` is not a disk fault.
     private func injectIntoDisk(_ fault: Fault, of node: SimulatedNode) -> Bool? {
         if Self.diskFaults.contains(fault) { return injectDiskFault(fault, of: node) }
         if fault == .diskReplacement {

@@ -10,7 +10,8 @@ internal import SimulatedIO
 /// - A voter's disk is replaced only if the voters are stored in the log with their directory ids. Without those ids,
 ///   the quorum cannot detect that a voter has lost its votes.
 /// - A disk that ignores fsync never loses power afterwards, because no guarantee could hold on such a disk.
-/// - Bits flip on at most one disk, only if no disk was replaced, and only in data that all other replicas have.
+/// - Bits of segments flip on at most one disk, only if no disk was replaced, and only in data that all other replicas
+///   have.
 final class FaultInjector {
     let cluster: SimulatedCluster
     var faultCount = 0
@@ -246,7 +247,7 @@ final class FaultInjector {
             : cluster.randomInt(Self.firstCorruptibleByte...batch.bytes.count - 1)
         bitFlipNode = node.id
         cluster.checker.recordCorruption(of: topicPartition, on: node.id)
-        // The manifest may not list the newest sealed segment durably yet, so only older segments are removed.
+        // The durable manifest might not list the newest sealed segment yet, so only older segments are removed.
         let later = batches.filter { $0.offsets.lowerBound > batch.offsets.lowerBound }
         if byte % 4 == 0, Set(later.map(\.path)).subtracting([batch.path]).count >= 2 {
             loseSegment(of: batch, from: byte % 8 == 0 ? nil : byte, on: node)

@@ -24,6 +24,7 @@ enum Feature: String, CaseIterable, Sendable {
     case followerFetching
     /// Records span several sectors, so a write can be torn inside a record.
     case largeRecords
-    /// Small commits go through the journal of their log directory. The journal is small, so that it wraps and fills.
+    /// Small commits go through the journal of their log directory. The journal is small, so that it wraps around and
+    /// fills up.
     case journal
 }

@@ -18,7 +18,7 @@ struct LeaderRotation {
     func check() {
         let admin = SimulatedAdmin(on: cluster.makeClient(), timeline: cluster.timeline)
         let partitions = workloads.flatMap(\.partitions)
-        // Each list ends with the current leader.
+        // Each partition's list of in-sync replicas ends with its current leader.
         var orders = partitions.map { cluster.checker.inSync($0) }
         var views: [TopicPartition: [View]] = [:]
         for round in 0..<orders.map(\.count).reduce(0, max) {

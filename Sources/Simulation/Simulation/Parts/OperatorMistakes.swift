@@ -41,7 +41,7 @@ final class OperatorMistakes: SwarmPart {
         let snapshot = takeSnapshot(of: restored)
         cluster.wait(200...1_500)
         if cluster.isChosen(oneIn: 3) {
-            // A restart changes leader epochs. If this is the restored broker, the snapshot's broker epoch is outdated.
+            // A restart changes leader epochs. Restarting `restored` also makes the snapshot's broker epoch outdated.
             restart(cluster.pick(brokers))
             awaitRecovery()
             cluster.wait(200...600)
@@ -72,8 +72,9 @@ final class OperatorMistakes: SwarmPart {
         return snapshot
     }
 
-    /// Restores one of three controllers from a snapshot. The intact controllers have a leader before it starts,
-    /// because Raft cannot tolerate a voter that forgets records while only one other voter has them.
+    /// Restores one of three controllers from a snapshot. The intact controllers elect a leader before the restored
+    /// controller starts, because Raft cannot tolerate a voter that forgets records while only one other voter has
+    /// them.
     private func restoreController() {
         let restored = controllers[cluster.randomInt(0...controllers.count - 1)]
         let snapshot = restored.disk.snapshot()

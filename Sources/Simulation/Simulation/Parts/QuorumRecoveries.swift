@@ -12,7 +12,8 @@ internal import SimulatedIO
 /// recovery.
 final class QuorumRecoveries: SwarmPart {
     private let cluster: SimulatedCluster
-    /// The topics whose records the brokers must keep during the deletion hold. They are neither compacted nor tiered.
+    /// The topics whose records the brokers must keep until the recovery is confirmed (`DeletionHold`). These topics
+    /// are neither compacted nor tiered.
     private let watched: [Workload]
     private let voters: VoterChangeWorkload?
     private let admin: SimulatedAdmin

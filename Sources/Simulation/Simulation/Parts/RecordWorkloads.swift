@@ -68,7 +68,7 @@ final class RecordWorkloads: SwarmPart {
         [messages] + [balances, profiles, metrics, inbox].compactMap { $0 }
     }
 
-    /// The topics whose records have numbered values, which the histories can check.
+    /// The topics whose records have numbered values, which `ProduceConsumeHistory` can check.
     private var numbered: [Workload] { workloads.filter { $0 !== profiles } }
 
     func start() {

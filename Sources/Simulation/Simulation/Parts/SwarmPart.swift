@@ -3,7 +3,8 @@ internal import SimulatedIO
 
 /// A workload or a group of faults that can be combined with the other parts in one swarm run.
 ///
-/// The run calls the methods in the order of their declaration. Every method has an empty default.
+/// The run calls the methods in the order of their declaration. Every method has a default implementation that does
+/// nothing.
 protocol SwarmPart: AnyObject {
     /// The topics that the run creates before `start`. The run may reassign their partitions, and checks that consumers
     /// receive the same records from every leader.

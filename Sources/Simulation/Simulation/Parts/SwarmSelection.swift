@@ -68,7 +68,8 @@ struct SwarmSelection: Equatable, Sendable {
 
     /// Returns `n` if a seed selects the fault with a probability of 1 in `n`.
     private static func rarity(of fault: Fault) -> UInt64 {
-        // The bugs that involve an absent replica need several features as well, so these two faults are frequent.
+        // These two faults are frequent, because a bug with an absent replica appears only if the seed also selects
+        // several specific features.
         if fault == .longAbsence || fault == .rollingOutage { return 2 }
         if fault == .slowBroker { return 30 }
         if fault == .lastingOutage || fault == .journalDamage { return 8 }

@@ -72,7 +72,7 @@ final class TransactionWorkload: SwarmPart {
     }
 
     /// Restarts a broker after one bit of each of its transaction indexes has flipped. Most flips hit a producer ID,
-    /// because a flip in another field usually makes the entry invalid, and the broker then needs no checksum.
+    /// where only a checksum can detect the damage. A flip in another field usually makes the entry invalid.
     func inject(_ fault: Fault) -> Bool {
         guard fault == .transactionIndexDamage else { return false }
         let node = cluster.pick(cluster.brokers)

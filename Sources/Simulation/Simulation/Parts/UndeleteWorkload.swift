@@ -3,7 +3,7 @@ internal import Model
 internal import SimulatedIO
 
 /// The part of a swarm run that fills a topic, deletes its first records, deletes the topic and undeletes it (decision
-/// 0155). Exactly the acknowledged records that DeleteRecords did not remove must return.
+/// 0155). The undeleted topic must contain exactly the acknowledged records that DeleteRecords did not remove.
 final class UndeleteWorkload: SwarmPart {
     private enum Stage {
         case writing, draining, trimming

@@ -54,7 +54,7 @@ struct FaultInjectionFeatures {
         failsCheckpoints = random.nextInt(2) > 0
     }
 
-    /// The enabled faults among those that `FaultInjector` does not always inject.
+    /// The optional faults that these features enable in `FaultInjector`.
     var faults: Set<Fault> {
         let choices: [(Bool, Fault)] = [
             (true, .diskReplacement), (lacksDescriptors, .descriptorShortage),

@@ -5,7 +5,7 @@ internal import SimulatedIO
 /// The simulation that tests the health model with faults that last longer than `HealthOracle.outageMax`. The faults of
 /// the other simulations end too soon for that.
 ///
-/// Consecutive seeds take the faults in turn. The seed also chooses the cluster and the affected nodes.
+/// Consecutive seeds cycle through the kinds of fault. The seed also chooses the cluster and the affected nodes.
 public final class LastingFaultScenario {
     private enum Fault: CaseIterable {
         case fullDisks, descriptorShortage, replacedDisk, uncleanElection, stalledDisks
@@ -70,7 +70,7 @@ public final class LastingFaultScenario {
         workload.check()
     }
 
-    /// Returns between one and all of `nodes`.
+    /// Returns a random, non-empty subset of `nodes`.
     private func some(of nodes: [SimulatedNode]) -> [SimulatedNode] {
         let first = cluster.randomInt(0...nodes.count - 1)
         return (0..<cluster.randomInt(1...nodes.count)).map { nodes[(first + $0) % nodes.count] }

@@ -8,7 +8,7 @@ internal import SimulatedIO
 /// all faults, lets each part verify its results, and compares the records that each replica serves as leader.
 final class SwarmScenario {
     private static let stepCount = 18
-    /// The number of steps that an episode replaces.
+    /// The number of additional steps that an episode (`Fault.Timing.episode`) uses up.
     private static let stepsPerEpisode = 4
 
     let cluster: SimulatedCluster
@@ -130,7 +130,7 @@ final class SwarmScenario {
     }
 
     private func inject(_ fault: Fault) {
-        // Tiered storage and the backup each have a store, so a fault can belong to several parts.
+        // Tiered storage and the backup each have an object store, so a fault can belong to several parts.
         for part in parts where part.inject(fault) { injector.injectedFaults.insert(fault) }
     }
 
@@ -184,7 +184,8 @@ final class SwarmScenario {
         guard cluster.waitUntilHealthy() else { return }
         let durable = parts.flatMap(\.workloads).filter { !$0.history.isVolatile }
         LeaderRotation(cluster: cluster, workloads: durable).check()
-        // After these faults, brokers may set committed records aside. Only an operator can end these findings.
+        // After these faults, brokers may set committed records aside. Only an operator can resolve the resulting
+        // findings.
         let setsRecordsAside = [Fault.uncleanElection, .quorumRecovery].contains(
             where: selection.has)
         oracle.checkRecovery { partition in

@@ -284,7 +284,7 @@ public final class TargetedFaultScenario {
         advance(milliseconds: 5_000...6_000)
         let paths = Set(checker.repairableBatches(topicPartition, on: victim.id).map(\.path))
             .sorted()
-        // The sequence removes a segment that has later closed segments.
+        // The removed segment must be followed by other closed segments.
         guard paths.count >= 4 else {
             return checker.report(
                 .clusterRecovers, "the follower has fewer than four closed segments")
