@@ -65,7 +65,8 @@ extension Raft {
     /// Lets a replica that lost log data vote again once its log is durable up to the leader's high watermark.
     ///
     /// After a leader has committed a record of its own term, its high watermark covers every record that was ever
-    /// committed (Raft §5.4.2). The end of a snapshot does not, and unsynced records could be lost a second time.
+    /// committed (Raft §5.4.2). Reaching the end of a snapshot is not sufficient, because later records may be
+    /// committed. The log must be durable, because unsynced records could be lost a second time.
     private mutating func checkLostDataRecovered(
         upTo leaderHighWatermark: Offset, _ effects: inout [Effect]
     ) {

@@ -120,7 +120,8 @@ extension Raft {
     }
 
     /// Rejects a voter set in which no majority has fetched within the check-quorum timeout. A voter set takes effect
-    /// when it is appended, so the quorum could neither commit that change nor undo it. Kafka has no such check.
+    /// when it is appended, so without an active majority the quorum could neither commit the change nor undo it. Kafka
+    /// has no such check.
     private func rejectionIfMajorityIsInactive(in remaining: VoterSet, now: Instant)
         -> Response.VoterChangeResponse?
     {
