@@ -4,7 +4,8 @@ internal import Metadata
 internal import Model
 internal import ToolKit
 
-/// The `confirm-recovery` subcommand, which ends the deletion hold of a quorum recovery (decision 0301).
+/// The `confirm-recovery` subcommand, which lets the brokers delete records again after a quorum recovery (decision
+/// 0301).
 extension MetadataQuorumCommand {
     static func confirmRecovery(
         _ arguments: Arguments, on host: ToolContext

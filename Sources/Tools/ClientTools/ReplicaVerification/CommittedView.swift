@@ -7,7 +7,7 @@ internal import Records
 ///
 /// Replicas compact independently, so they may have different records. Their views must be equal nevertheless.
 struct CommittedView {
-    /// A record that has an effect in the view of one replica, but not in the view of another replica.
+    /// A record that is part of one replica's view, but not of another replica's view.
     struct Mismatch: Hashable {
         let offset: Offset
         /// True if the record begins a transaction without a marker. False if it is the latest value of its key.

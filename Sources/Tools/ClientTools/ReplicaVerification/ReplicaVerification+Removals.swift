@@ -13,7 +13,7 @@ extension ReplicaVerification {
     /// The maximum number of keys in memory for one replica. The tool reads a log with more keys in several passes.
     private static let keysMax = 4_000_000
 
-    /// A record that has an effect on `replica`, but not on `other`.
+    /// A record that is part of the `CommittedView` of `replica`, but not of the view of `other`.
     private struct ViewDifference: Hashable {
         let replica: BrokerID
         let other: BrokerID
@@ -93,7 +93,8 @@ extension ReplicaVerification {
                     throw ReadFailure(replica: replica, cause: cause)
                 }
             }
-            // The smallest range of hashes is not split, because its open transactions would remain.
+            // Stop splitting at a minimum range of hashes, because splitting does not reduce the number of open
+            // transactions in the view.
             if view.count > Self.keysMax, hashes.upperBound - hashes.lowerBound > 1 << 48 {
                 return nil
             }
@@ -103,7 +104,8 @@ extension ReplicaVerification {
     }
 
     /// Describes the records that one replica serves although another replica has deleted them. Returns nil if there
-    /// are none, or if retention explains them, because each replica applies retention by itself.
+    /// are no such records, or if retention may have deleted them, because each replica applies retention
+    /// independently.
     func compareStarts(_ plan: PartitionTarget, _ outcome: Outcome) async throws(ReadFailure)
         -> String?
     {

@@ -147,7 +147,7 @@ struct NodeFileInspector: Sendable {
             let before = try lastWrite()
             let recovery = try JournalRecovery(
                 of: directory, among: directories, isDryRun: true, on: fileSystem)
-            // The files of a running node change during the check, and its segments have all records.
+            // A journal that changed during the check belongs to a running node, whose segments have all records.
             guard try lastWrite() == before else { return nil }
             if let problem = recovery.problem {
                 return HealthFinding(

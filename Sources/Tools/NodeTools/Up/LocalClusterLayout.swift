@@ -38,7 +38,7 @@ struct LocalClusterLayout: Sendable {
     private(set) var siteCount = 1
 
     static let siteNames = ["a", "b"]
-    /// The highest node ID. Each node has a digit key.
+    /// The highest node ID. The limit exists because the user kills or restarts a node by pressing its digit.
     static let nodeIDMax = 9
 
     /// The number of nodes of each site.
@@ -58,7 +58,8 @@ struct LocalClusterLayout: Sendable {
 
     init(nodeCount: Int, siteCount: Int = 1, basePort: UInt16, directory: String) {
         (self.basePort, self.siteCount) = (basePort, siteCount)
-        // The registry has the usual 8081 with the default ports, and otherwise the port below the first HTTP port.
+        // With the default ports, the schema registry uses its usual port 8081. Otherwise it uses the port below the
+        // first HTTP port.
         registryPort = basePort == 9_092 ? 8_081 : basePort + Self.httpPortDistance - 1
         self.directory = directory
         nodes = (0..<nodeCount * siteCount).map { index in
@@ -71,7 +72,7 @@ struct LocalClusterLayout: Sendable {
         }
     }
 
-    /// Creates the layout of a test fixture. `freePort` returns another port on `loopbackAddress` for each call.
+    /// Creates the layout of a test fixture. `freePort` returns a different port on `loopbackAddress` for each call.
     init(
         nodeCount: Int, directory: String, freePort: () throws(ToolFailure) -> UInt16
     ) throws(ToolFailure) {

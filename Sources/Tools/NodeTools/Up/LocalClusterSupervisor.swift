@@ -253,7 +253,7 @@ struct LocalClusterSupervisor {
         )
     }
 
-    /// Stops a test fixture that did not start, so that the test does not wait for it.
+    /// Stops a test fixture that did not start, so that the test fails instead of waiting for the cluster.
     private mutating func abortStart(_ reason: String) {
         report(.failed(([reason] + plan.logTails(host)).joined(separator: "\n")))
         stop()

@@ -4,8 +4,8 @@ internal import ToolKit
 
 /// The ports of a `martlet up` cluster, which stay bound for as long as the cluster runs.
 ///
-/// A reserved port refuses connections, and a node can bind it. The kernel does not assign the port to another socket,
-/// not even while the node is down. A node therefore keeps its ports over a restart.
+/// Connections to a reserved port are refused, but a node can still bind the port. The kernel does not assign the port
+/// to another socket, not even while the node is down. A node therefore keeps its ports across a restart.
 final class PortReservations {
     private let runtime: ClientRuntime
     private var listeners: [any Listener] = []

@@ -5,8 +5,8 @@ internal import Platform
 internal import Ports
 internal import ToolKit
 
-/// The `storage accept-loss` command, which gives up the missing and corrupt records of one replica on a stopped node,
-/// so that consumers can read past them (decision 0221).
+/// The `storage accept-loss` command, which accepts the permanent loss of the missing and corrupt records of one
+/// replica on a stopped node, so that consumers can read past those records (decision 0221).
 struct AcceptLossCommand {
     /// The flags of the `storage` tool that only this command accepts.
     static let flags = [

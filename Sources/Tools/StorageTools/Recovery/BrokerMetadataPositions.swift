@@ -1,7 +1,7 @@
 internal import Model
 
-/// The ends of the metadata that the running brokers have applied, and their comparison with the copy from which a
-/// quorum is recovered. This type performs no I/O.
+/// The end offset and epoch of the metadata that each running broker has applied. This type compares these positions
+/// with the copy of the metadata log from which a quorum is recovered. It performs no I/O.
 struct BrokerMetadataPositions {
     private var ends: [BrokerID: OffsetAndEpoch] = [:]
     /// The reason why the latest attempt to query each broker failed. A position takes precedence over a failure.
@@ -20,8 +20,8 @@ struct BrokerMetadataPositions {
 
     mutating func recordFailure(of broker: BrokerID, cause: String) { failures[broker] = cause }
 
-    /// Returns the brokers that have applied records which a copy that ends at `end` lacks, with the newest metadata
-    /// first.
+    /// Returns the brokers whose metadata is newer than a copy of the metadata log that ends at `end`. The broker with
+    /// the newest metadata comes first.
     ///
     /// A broker applies only committed records. A later epoch at a lower offset therefore means that the copy ends with
     /// uncommitted records, which a later leader has replaced.

@@ -6,7 +6,8 @@ internal import Ports
 internal import ToolKit
 
 /// The command `martlet storage replay-journal`, which restores the records that a power loss has left only in the
-/// journals of a stopped node. Apache Kafka ignores the journals, so it must not start before that.
+/// journals of a stopped node. Apache Kafka ignores the journals, so this command must run before Kafka starts on these
+/// log directories.
 struct ReplayJournalCommand {
     let node: NodeConfiguration
     let host: ToolContext
@@ -34,8 +35,8 @@ struct ReplayJournalCommand {
         return ExitCode.success
     }
 
-    /// Replays and empties the journal of one log directory. Returns the reason if the journal must stay, because only
-    /// a broker can report the loss and repair the logs.
+    /// Replays and empties the journal of one log directory. If records may have been lost, this method keeps the
+    /// journal and returns the problem, because only a broker can report the loss and repair the logs.
     private func replay(_ path: String) throws(LogError) -> String? {
         let fileSystem = host.fileSystem
         let recovery = try JournalRecovery(of: path, among: node.logDirectories, on: fileSystem)
