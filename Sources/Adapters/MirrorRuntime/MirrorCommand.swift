@@ -18,7 +18,8 @@ final class MirrorCommand {
     typealias SourceFactory = (ClusterMirrorDefinition, Identifier) throws(MirrorError) ->
         MirrorSource
 
-    /// A change conflicts with each cut that is stored in the meantime, and is then derived again.
+    /// The backoff before a retry. The controller rejects a change if a cut was stored after the change was derived,
+    /// and the command then derives the change again.
     private static let conflictBackoff = Duration.milliseconds(20)
     private static let conflictTimeout = Duration.seconds(10)
 
@@ -285,7 +286,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Starts a switch that makes the source's topics read-only if the source permits that.
+    /// Starts a switch. If the source does not permit making its topics read-only, the switch instead waits for the
+    /// producers to stop, and the command returns a warning.
     private func checkFence() throws(MirrorError) {
         let planner = try planner()
         let names = try planner.topics(selectedBy: command).filter { !$0.state.phase.isDetached }

@@ -21,7 +21,8 @@ extension ClusterMirrorBackend {
     }
 }
 
-/// The copies and, on the first shard, the coordinators of all mirrors on one shard.
+/// The mirror service of one shard. It owns the shard's partition copies of all mirrors. On the first shard, it also
+/// owns the coordinators that run on this broker.
 final class MirrorService: ClusterMirrorService {
     /// The components of one mirror.
     private struct Worker {

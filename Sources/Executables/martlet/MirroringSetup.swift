@@ -10,7 +10,8 @@ extension ClusterMirrorBackend {
     /// exists.
     static var linux: ClusterMirrorBackend {
         ClusterMirrorBackend(configure: { client, properties in
-            // The broker would send the content of the file to the source, which the author of the mirror chooses.
+            // Reject `file:` URLs. The creator of a mirror chooses the source, and could otherwise make the broker send
+            // the content of any local file to that source as a token.
             let tokenURL = "sasl.oauthbearer.token.endpoint.url"
             guard properties[tokenURL]?.lowercased().hasPrefix("file:") != true else {
                 throw ConfigError(

@@ -105,7 +105,7 @@ extension MirroredTopicState: ClusterMirrorMessage {
 }
 
 extension MirroredTopicState.PartitionCut {
-    /// The end offset and the stable offset of a log whose records all stay in a failover.
+    /// The value of `endOffset` and `stableOffset` for a log from which a failover removes no record.
     public static let unlimited: Int64 = 1 << 62
 
     /// True if a failback has not found the shared records yet, so that the log still has only its own records.

@@ -44,8 +44,8 @@ extension MirrorManager {
         }
     }
 
-    /// Sends a query to all unfenced brokers. The report of a broker that does not respond has no revision, and names
-    /// the cause as its problem.
+    /// Sends a query to all unfenced brokers. For a broker that does not respond, the result contains a report without
+    /// a revision, whose `problems` state the cause.
     package func queryBrokers(
         _ query: ClusterMirrorQuery, completion: @escaping ([ClusterMirrorReport]) -> Void
     ) {

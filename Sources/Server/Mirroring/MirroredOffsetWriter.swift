@@ -102,7 +102,8 @@ final class MirroredOffsetWriter {
             (entry.offset, entry.metadata) = (Offset(wanted.offset), wanted.metadata)
             request.entries.append(entry)
         }
-        // The reply also waits for the earlier writes of the group, so a request without entries is not redundant.
+        // Commit even a request without entries. The response waits until the group's earlier writes are replicated,
+        // and the pass must not finish before that.
         commit(request, with: coordinator, in: pass)
     }
 

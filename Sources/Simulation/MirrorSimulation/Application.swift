@@ -9,8 +9,9 @@ internal import WireMessages
 
 /// The clients that run on the writable site: a `BankApplication`, a producer of notes, and a queue.
 ///
-/// The notes are batches without a transaction in the bank's ledger, inside which the auditor commits its offsets. The
-/// queue commits offsets without a transaction and then deletes the earlier records, as Kafka Streams does.
+/// The notes are non-transactional records that are written to the bank's ledger, several per batch, so that the bank's
+/// auditor commits offsets that lie inside a batch. The queue commits offsets without a transaction and then deletes
+/// the earlier records, as Kafka Streams does.
 final class Application: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
@@ -62,13 +63,14 @@ final class Application: @unchecked Sendable {
         }
     }
 
-    /// Appends a record. In half of the cases, it then commits the next offset and deletes all records.
+    /// Appends a record to the queue. In half of the cases, the method then commits the next offset and deletes all
+    /// records.
     private func enqueue(with producer: LoopProducer, _ admin: LoopAdmin) {
         let record = ProducerRecord(
             topic: Self.queue.topic, partition: 0, value: SharedBytes(utf8: "\(nextNumber)"))
         nextNumber += 1
         producer.send(record) { [self] result in
-            // The record may have been written, so the next number is unknown, and the queue ends.
+            // Stop after an error. The record may or may not have been written, so the next number is unknown.
             guard case .success(let written) = result else { return }
             let next = { [self] in after(100...400) { [self] in enqueue(with: producer, admin) } }
             guard cluster.randomInt(0...1) == 0 else { return next() }
@@ -90,7 +92,7 @@ final class Application: @unchecked Sendable {
             partitionIndex: 0, offset: offset.rawValue)
         let request = DeleteRecordsRequest(
             topics: [.init(name: Self.queue.topic, partitions: [partition])], timeoutMs: 1_000)
-        // The next deletion covers the records of a deletion that has failed.
+        // A failure is ignored, because the next deletion also covers these records.
         admin.send(request, to: .node(leader)) { _ in }
     }
 }

@@ -32,7 +32,7 @@ package final class FailoverScenario {
     private let linkDelay: Duration
     private var application: Application?
     private var round = 0
-    /// The transfers that a teller has aborted, and the transfers that every later failover must keep.
+    /// The transfers that the bank's producers have aborted, and the transfers that every later failover must keep.
     private var transfers: (aborted: Set<String>, required: Set<String>) = ([], [])
 
     private var time: VirtualTime { writable.cluster.time }
@@ -64,7 +64,7 @@ package final class FailoverScenario {
     private func run() throws(MirrorViolation) {
         try createTopics()
         application = Application(on: writable.cluster, generation: 0)
-        // A failback cannot set aside the records that a tiered site has uploaded.
+        // A tiered site never fails back, because a failback cannot set aside records that have been uploaded.
         let roundCount = isTiered || isChosen(oneIn: 2) ? 2 : 3
         while round < roundCount {
             try startMirror()

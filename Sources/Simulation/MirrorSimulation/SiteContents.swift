@@ -20,12 +20,12 @@ struct SiteContents {
     private static let lastTransfers = TopicPartition(BankApplication.lastTransfers, 0)
 
     var logs: [TopicPartition: [Record]] = [:]
-    /// Each partition has only one group.
+    /// The committed offset of each partition. Only one group consumes each partition.
     var groupOffsets: [TopicPartition: Offset] = [:]
 
     var queueEnd = Offset.zero
 
-    /// The amounts of each transfer. A note has no key.
+    /// The amounts of each transfer. Records without a key are the application's notes, and are skipped.
     private var transfers: [String: [Int]] {
         var amounts: [String: [Int]] = [:]
         for (name, records) in logs where name.topic.hasPrefix(BankApplication.ledger) {
@@ -58,7 +58,7 @@ struct SiteContents {
         try checkQueue()
     }
 
-    /// Checks that the compacted topic has exactly each teller's last transfer.
+    /// Checks that the compacted topic has exactly the last transfer of each of the bank's producers.
     private func checkLastTransfers(among transfers: [String]) throws(MirrorViolation) {
         var (expected, found): ([String: String], [String: String]) = ([:], [:])
         for name in transfers.sorted(by: { ($0.count, $0) < ($1.count, $1) }) {

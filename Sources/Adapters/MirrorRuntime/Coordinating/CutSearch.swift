@@ -9,7 +9,8 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// The driver of one `CutAttempt`. It takes the sweeps at the source, and waits for the destination's leaders.
+/// The driver of one `CutAttempt`. It reads the source's high watermarks several times (each reading is a sweep), and
+/// waits until the destination's leaders have copied the records up to the last sweep.
 final class CutSearch {
     struct Outcome {
         let cut: CutAttempt.Cut
@@ -53,7 +54,7 @@ final class CutSearch {
 
     /// Runs the attempt.
     ///
-    /// - Parameter progress: The reports with which the leaders have begun the attempt.
+    /// - Parameter progress: The leaders' responses to the query that began the attempt.
     func run(from progress: MirrorProgress, then: @escaping (Result<Outcome, BackupError>) -> Void)
     {
         completion = then
@@ -145,8 +146,9 @@ final class CutSearch {
         }
     }
 
-    /// Polls the leaders while the slowest partition advances. A topic that is not part of the cuts yet must not
-    /// delay the cut of the other topics for long, so its progress does not count.
+    /// Polls the leaders again, or fails the attempt if the lagging `partition` has stalled. The progress of a topic
+    /// that is not part of the cuts yet is ignored, so that this topic delays the cut of the other topics by at most
+    /// `stallTimeout`.
     private func wait(
         for partition: TopicPartition, at current: CutAttempt.Progress?, _ progress: MirrorProgress
     ) {

@@ -103,7 +103,8 @@ extension MirrorCoordinator {
 
     // MARK: Switches
 
-    /// Makes the source's topics read-only, and records since when all source brokers have known that.
+    /// Makes the source's topics read-only, and records in `fencedSince` when all source brokers first reported the
+    /// read-only configs. For a topic whose producers are stopped instead, the method records when its cut last moved.
     private func fence(
         _ topics: [MirroredTopic], in topology: ClusterTopology, then: @escaping () -> Void
     ) {
@@ -153,8 +154,9 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Calls `then` with true if `cut` has every record of `topics`, and none of their transactions is open. The log
-    /// end offsets also cover batches that a producer has sent before the fence and that are not committed yet.
+    /// Calls `then` with true if `cut` has every record of `topics`, and none of their transactions is open. The method
+    /// compares the cut with the source's log end offsets, because the high watermarks omit batches that arrived before
+    /// the topic became read-only and that are not replicated yet.
     private func isLastCut(
         _ cut: CutAttempt.Cut, of topics: [MirroredTopic], in topology: ClusterTopology,
         then: @escaping (Bool) -> Void

@@ -19,7 +19,8 @@ extension MirrorCoordinator {
         var phases: [MirrorPhase] = []
         /// The new topics that could not be created, with the causes. The next refresh tries these topics again.
         var refusedTopics: [Identifier: String] = [:]
-        /// The config changes of the previous refresh. A change that is still needed has been rejected.
+        /// The config changes of the previous refresh. If the next refresh needs the same change again, the controller
+        /// has rejected that change.
         var configChanges: [Identifier: [ClusterMirrorChange.TopicConfig]] = [:]
         var refreshProblems: [String] = []
         var warnings: [String] = []
@@ -82,7 +83,8 @@ extension MirrorCoordinator {
             refreshPermissions(isDue: isDue, topology, planner) { [self] aclChange in
                 if let aclChange { changes.append((aclChange, nil)) }
                 guard !changes.isEmpty else { return then(.success(false)) }
-                // One broker with outdated metadata must not make a topic fail.
+                // Confirm the topology with all source brokers, so that one broker's stale metadata cannot fail a
+                // topic.
                 source.confirm(topology) { [self] result in
                     if let error = result.error { return then(.failure(error)) }
                     submit(changes[...], at: planner.mirror.revision) { revision in

@@ -12,7 +12,7 @@ extension MirrorCoordinator {
     /// Describes the mirror without a request. The phases and the ages of the cuts come from the present metadata and
     /// the present time, so a coordinator that no longer makes progress cannot report an earlier, healthy state.
     ///
-    /// - Parameter own: The present report of the coordinator's shard.
+    /// - Parameter own: The current report of the coordinator's shard.
     func observe(with own: ClusterMirrorReport) -> MirrorObservation.Progress? {
         let (context, image) = (manager.context, manager.context.image)
         guard let mirror = image.clusterMirror(name) else { return nil }

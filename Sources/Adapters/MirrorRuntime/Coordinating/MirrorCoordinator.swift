@@ -11,8 +11,8 @@ internal import Ports
 internal import ServerCore
 internal import Telemetry
 
-/// The coordinator of one mirror, which runs on one broker (decision 0380). It has no state that must survive, because
-/// every decision is a change of the metadata.
+/// The coordinator of one mirror, which runs on one broker (decision 0380). The coordinator needs no persistent state
+/// of its own, because it stores every decision in the cluster metadata.
 ///
 /// Two loops run independently. The first loop moves topics to their next phase, and works without the source. The
 /// second loop works in rounds: a round follows the source's changes, and then searches for a cut.
@@ -34,8 +34,8 @@ final class MirrorCoordinator {
     var joiningSince: [TopicID: Instant] = [:]
     /// The time since which each topic in the phase `switching` is known to be read-only at the source.
     var fencedSince: [TopicID: Instant] = [:]
-    /// The end offsets of each switching topic whose source is not read-only. `fencedSince` has the time of their last
-    /// change.
+    /// The end offsets of each switching topic whose source is not read-only. For such a topic, `fencedSince` holds the
+    /// time at which these offsets last changed.
     var quietEnds: [TopicID: [Int64]] = [:]
     /// The time of the latest cut that was not stored, because it was equal to the stored cut.
     var confirmedCutTime = Timestamp.none
@@ -220,7 +220,8 @@ final class MirrorCoordinator {
             sourceFailure = result.error.map { ($0.description, sourceFailure?.since ?? start) }
             guard let topology = result.value else { return finishRound(from: start, result.error) }
             guard !isClosed else { return }
-            // A source that keeps rejecting the restoration must not stop the cuts.
+            // Restoring the source's configs is retried only after a pause, so that a source that keeps rejecting the
+            // request does not stop the cuts.
             if mustUnfence, loop.now >= unfencing.retryTime {
                 return unfence(planner) { [self] error in
                     unfencing = (
@@ -248,7 +249,7 @@ final class MirrorCoordinator {
         var delay = max(start + settings.cutInterval - loop.now, Self.busyInterval)
         if let roundFailure {
             source.changeTopologySource()
-            // The first failures are repeated sooner, because most failures end with a change of a leader.
+            // Retry sooner after the first failures, because most failures last only as long as a leader change.
             delay = min(
                 delay, max(loop.now - roundFailure.since, Self.busyInterval * 2), .seconds(1))
             if loop.now - roundFailure.since >= Self.failureGracePeriod {

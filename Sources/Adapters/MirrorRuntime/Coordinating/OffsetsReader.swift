@@ -6,7 +6,7 @@ internal import Ports
 /// The reader of the source's `__consumer_offsets`, from which a cut takes its group offsets. It stores no batches.
 final class OffsetsReader {
     private final class Target: CopyTarget {
-        /// The pause after a denial, which keeps the source's audit log small.
+        /// The backoff after an authorization failure. It is long so that retries do not fill the source's audit log.
         private static let deniedBackoff = Duration.seconds(60)
 
         let sourceTopicID: TopicID

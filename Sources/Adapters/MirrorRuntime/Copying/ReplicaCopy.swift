@@ -87,7 +87,8 @@ final class ReplicaCopy: CopyTarget {
         return end
     }
 
-    /// True while this broker leads the partition in the same epoch and the same kind of phase.
+    /// True while this broker leads the partition in the same epoch, and the topic is still in the phase for which the
+    /// copy was created (alignment or copying).
     var isCurrent: Bool {
         guard !isAbandoned, partition.leader?.leaderEpoch == leaderEpoch,
             let phase = partition.mirror?.topic.phase
@@ -143,7 +144,7 @@ final class ReplicaCopy: CopyTarget {
 
     func sourceDiverged(in epoch: LeaderEpoch, at end: Offset) {
         guard isAligning, start > .zero else { return copy.receiveDivergence(at: end) }
-        // Each round removes at least one batch, and usually a whole leader epoch (KIP-279).
+        // Move the search back by at least one batch, and usually by a whole leader epoch (KIP-279).
         let ownEnd = partition.log.endOffset(of: epoch).offset
         do throws(LogError) {
             let next = try Self.localEnd(

@@ -22,7 +22,8 @@ protocol CopyTarget: AnyObject {
     func gapRules(tombstoneRetention: Duration) -> PartitionCopy.GapRules
     /// Called after each successful response.
     func append(_ append: PartitionCopy.Append)
-    /// Called if the source's log of `epoch` ends at `end`, before the copy ends (KIP-320).
+    /// Called if the source's log has diverged from the copy: `epoch` ends at `end` in the source, which is before the
+    /// end of the copy (KIP-320).
     func sourceDiverged(in epoch: LeaderEpoch, at end: Offset)
     /// Called if the source denies READ on the topic.
     func accessDenied()
@@ -207,7 +208,8 @@ final class SourceFetcher {
 
     private func fetch(from leader: Leader, in topology: ClusterTopology) {
         var fetches: [(target: any CopyTarget, request: BackupSession.Fetch)] = []
-        // The source must not hold a response while a partition waits to be fetched or to be compared.
+        // Disable long polling if a partition is not ready yet or still needs its comparison with the source, because a
+        // delayed response would also delay that partition.
         var mayWait = true
         for target in leader.targets where target.copy.failure == nil {
             let epoch = topology.partitions[target.copy.partition]?.leaderEpoch ?? LeaderEpoch.none

@@ -4,8 +4,9 @@ package import Model
 
 /// One attempt of a mirror's coordinator to find a `ConsistentCut` through logs that other brokers copy.
 ///
-/// The coordinator creates the attempt from the progress with which the copies begin it, then reads the source's log
-/// start offsets, takes the sweeps, and searches with the later progress of the copies.
+/// The coordinator creates the attempt from the initial progress of the copies. The coordinator then reads the source's
+/// log start offsets, takes the sweeps (readings of all high watermarks of the source), and calls `search` with the
+/// current progress of the copies.
 package struct CutAttempt {
     /// The progress of the copy of one log.
     package struct Progress {
@@ -90,7 +91,7 @@ package struct CutAttempt {
         }
     }
 
-    /// Receives the producers that were settled after the last sweep and before the next sweep.
+    /// Receives the producers that were settled between the previous sweep and the next sweep. See `ConsistentCut`.
     package mutating func receive(settled producers: Set<ProducerID>) {
         sweeps.record(settled: producers)
     }

@@ -6,8 +6,8 @@ package import Records
 /// The state machine that copies one partition of the source. It receives the source's responses, verifies that they
 /// continue the local log, and returns the batches to append.
 ///
-/// A copy belongs to one leadership of the destination's partition, and starts from that leader's log. The caller must
-/// discard the copy if it cannot append the returned batches.
+/// A copy lasts for one leader epoch of the destination's partition, and starts at the end of the leader's log. The
+/// caller must discard the copy if it cannot append the returned batches.
 package struct PartitionCopy {
     /// The end of the local log, at which a copy starts.
     package struct LocalEnd {
@@ -46,7 +46,7 @@ package struct PartitionCopy {
     package let partition: TopicPartition
     /// The reason why the copy cannot continue without the operator's decision.
     package private(set) var failure: String?
-    /// The description of records that the copy has missed and has continued without.
+    /// A description of the records that the copy has missed, if the copy has continued without them.
     package private(set) var warning: String?
     /// The source's high watermark in the latest response.
     package private(set) var sourceEnd: Offset?
@@ -65,7 +65,7 @@ package struct PartitionCopy {
 
     /// - Parameters:
     ///   - caughtUpTime: A time at which the source had no record beyond `end`.
-    ///   - seed: A random number, which keeps the generations of different copies apart.
+    ///   - seed: A random number from which `generation` starts, so that different copies have different generations.
     package init(
         _ partition: TopicPartition, from end: LocalEnd, caughtUpTime: Timestamp, seed: UInt64
     ) {
@@ -85,8 +85,8 @@ package struct PartitionCopy {
 
     // MARK: Cuts
 
-    /// A number that stays the same while the copy's runs are valid for one attempt to find a cut. It is nil while the
-    /// copy has not been compared with the source's log.
+    /// A number that changes whenever the current attempt to find a cut can no longer rely on `runs`. It is nil if the
+    /// copy has not been compared with the source's log yet, has failed, or is skipping deleted records.
     package var generation: Int64? {
         tracker.confirmedEpoch == nil || failure != nil || beforeSkip != nil ? nil : attemptNumber
     }
@@ -194,8 +194,9 @@ package struct PartitionCopy {
         return append
     }
 
-    /// Handles records that compaction has removed. A tombstone or a marker that was written after `caughtUpTime` stays
-    /// in the source's log for `delete.retention.ms`, so a copy that lags by less has missed none.
+    /// Handles an offset gap that compaction has left in the source. A tombstone or a transaction marker that was
+    /// written after `caughtUpTime` stays in the source's log for `delete.retention.ms`. A copy with a smaller lag has
+    /// therefore missed no tombstone and no marker.
     private mutating func checkGap(at offset: Offset, rules: GapRules, now: Timestamp) {
         // The record that has replaced a removed record may lie beyond the cut of the current attempt.
         attemptNumber += 1
@@ -206,11 +207,12 @@ package struct PartitionCopy {
         if rules.isInitialCopy { warning = message } else { failure = message }
     }
 
-    /// Returns the batches that lead the local log across deleted records, up to the source's log start offset.
+    /// Returns the batches that bridge the gap between the local log's end and the source's log start offset.
     ///
-    /// The deleted records may have included the markers of open transactions, which would block `read_committed`
-    /// consumers forever. If the source's log is empty, an empty batch gives the local log the source's end offset. The
-    /// next cut moves the log start offset past all of these batches.
+    /// The deleted records may have included the markers of open transactions. These transactions would block
+    /// `read_committed` consumers forever, so the result has an abort marker for each of them. If the source's log is
+    /// empty, an empty batch gives the local log the source's end offset. The next cut moves the log start offset past
+    /// all of these batches.
     private mutating func bridge(
         from old: LogProgress, to start: Offset, before batches: SharedBytes, now: Timestamp
     ) -> [SharedBytes] {

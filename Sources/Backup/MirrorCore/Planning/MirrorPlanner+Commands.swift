@@ -6,7 +6,7 @@ package import Model
 
 /// The changes that the operator's commands request. Repeating a command changes nothing.
 extension MirrorPlanner {
-    /// What is known about a source topic that the mirror is about to copy.
+    /// A source topic that the mirror is about to copy, with its metadata and configs.
     package struct Candidate {
         let name: Identifier
         let topic: SourceTopic
@@ -17,7 +17,7 @@ extension MirrorPlanner {
         }
     }
 
-    /// Returns true if a command to start must also add the topic of the schema registry to the mirror. Records refer
+    /// Returns true if a `--start` command must also add the topic of the schema registry to the mirror. Records refer
     /// to their schemas by ID, so they are unreadable without that topic.
     package func impliesSchemas(_ command: ClusterMirrorCommand) throws(MirrorError) -> Bool {
         let definition = mirror.definition
@@ -29,7 +29,7 @@ extension MirrorPlanner {
         return true
     }
 
-    /// Returns the source's topics that a command to start selects. Throws if the command names a missing topic. The
+    /// Returns the source's topics that a `--start` command selects. Throws if the command names a missing topic. The
     /// topic of the schema registry may be missing, because the first registry creates it.
     package func topics(toStartFor command: ClusterMirrorCommand, among names: [Identifier])
         throws(MirrorError) -> [Identifier]
@@ -139,8 +139,8 @@ extension MirrorPlanner {
             configs: configChanges(of: candidate.name, to: candidate.configs).changes)
     }
 
-    /// Returns the change that makes an existing topic a mirror. The topic must never have had a record, or the
-    /// source's topic must have failed over from it.
+    /// Returns the change that starts mirroring into an existing topic. Either the existing topic has never had a
+    /// record, or this is a failback: the source's topic was a mirror of the existing topic and has failed over.
     private func adopt(
         _ topic: TopicImage, _ ownState: MirroredTopicState?, as candidate: Candidate,
         _ progress: MirrorProgress, now: Timestamp
@@ -208,7 +208,8 @@ extension MirrorPlanner {
             throw MirrorError(
                 "Mirror \(mirror.name) has \(subject). List its topics with --describe.")
         }
-        // A mirror that has only the schemas left would keep this cluster's registry read-only.
+        // Also stop the schema topic if no other topic remains mirrored. Otherwise, this cluster's schema registry
+        // would stay read-only.
         guard command.actionCode == ClusterMirrorAction.stop.rawValue,
             let schemas = schemas(remainingAfter: selected)
         else { return selected }
@@ -250,9 +251,8 @@ extension MirrorPlanner {
 
     /// Returns the change for a command that pauses, resumes, switches or stops `topics`.
     ///
-    /// - Parameter fenced: The configs of the source's topics that a switch makes read-only. A switch of any other
-    /// topic
-    ///   waits until the topic's producers have stopped.
+    /// - Parameter fenced: The configs of the source's topics that a switch makes read-only. For any other topic, the
+    ///   switch waits until the topic's producers have stopped.
     package func change(
         _ topics: [MirroredTopic], by action: ClusterMirrorAction,
         for command: ClusterMirrorCommand,

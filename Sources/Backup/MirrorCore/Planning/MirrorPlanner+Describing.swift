@@ -4,7 +4,7 @@ package import Model
 internal import TextFormats
 
 extension MirrorPlanner {
-    /// The age at which a cut is reported as a problem, unless the interval between cuts is longer.
+    /// The age at which a cut is reported as a problem. If three cut intervals are longer, that time applies instead.
     private static let cutAgeMax = Duration.seconds(10)
     /// The largest number of problems, and of warnings, in the description of a mirror.
     private static let messagesMax = 50
@@ -18,7 +18,8 @@ extension MirrorPlanner {
     /// Returns the description of the mirror. The description contains no property except `bootstrap.servers`.
     ///
     /// - Parameters:
-    ///   - localTime: The present time. The coordinator has timed the cuts, so its clock takes precedence.
+    ///   - localTime: The current time. It is used only if the coordinator, whose clock dates the cuts, has not
+    ///     reported its own time.
     ///   - listsFailures: False to omit the failed topics from the problems. Each topic still has its failure.
     package func describe(
         _ progress: MirrorProgress, localTime: Timestamp, listsFailures: Bool = true

@@ -11,8 +11,8 @@ package import Model
 package struct MirrorPlanner {
     typealias TopicChange = ClusterMirrorChange.TopicChange
 
-    /// A destination's leader epoch is raised when it exceeds the source's epoch by less than `epochMarginMin`, and it
-    /// then exceeds the source's epoch by `epochMargin`.
+    /// If a leader epoch of the destination is less than `epochMarginMin` above the source's highest epoch, the mirror
+    /// raises it to `epochMargin` above the source's highest epoch.
     static let epochMarginMin: Int64 = 10
     static let epochMargin: Int64 = 100
 
@@ -83,7 +83,7 @@ package struct MirrorPlanner {
         case .logAlignment where reports.allSatisfy({ $0.sharedEndOffset >= 0 }):
             for index in indexes {
                 topic.state.partitions[index].endOffset = reports[index].sharedEndOffset
-                // The shared records can end inside transactions, so they are stable only with the first cut.
+                // The shared records can end inside a transaction, so no record is stable until the first cut.
                 topic.state.partitions[index].stableOffset = 0
             }
             return change(topic, to: .logTruncation)
@@ -125,7 +125,8 @@ package struct MirrorPlanner {
                 .flatMap(\.finishedOffsetsPartitions))
     }
 
-    /// Makes a topic writable, and records where its records stop being the source's records.
+    /// Returns the change that makes a topic writable. The change records, for each partition, the offset at which the
+    /// records that were copied from the source end.
     private func finishFailover(of topic: MirroredTopic, _ reports: [ClusterMirrorReport.Partition])
         -> TopicChange
     {
@@ -292,7 +293,7 @@ package struct MirrorPlanner {
 
     // MARK: Cuts
 
-    /// Returns true if a change from `store` is worth a record in the metadata log. The time of an unchanged cut is
+    /// Returns true if a change from `store` must be written to the metadata log. The time of an unchanged cut is
     /// stored only once a minute, so that an idle mirror does not fill that log.
     package func isWorthStoring(_ change: ClusterMirrorChange) -> Bool {
         !change.topics.isEmpty || change.hasExactOffsets != mirror.hasExactOffsets
@@ -358,9 +359,10 @@ package struct CutOffsets {
         (self.values, self.isExact) = (values, isExact)
     }
 
-    /// Returns the offsets of the selected groups for each topic of the cut. Each offset lies within the cut. An
-    /// application may have deleted records after a commit that is too new for the cut, and an offset below these
-    /// records would make the group reset its position.
+    /// Returns the offsets of the selected groups for each topic of the cut. Each offset is clamped to the range from
+    /// the cut's log start offset to the cut's end offset. The lower bound is needed because an application may have
+    /// deleted records after an offset commit that the cut does not include. An offset below the log start offset would
+    /// make the group reset its position.
     func byTopic(in cut: CutAttempt.Cut, settings: MirrorSettings) -> [Identifier:
         MirroredGroupOffsets]
     {

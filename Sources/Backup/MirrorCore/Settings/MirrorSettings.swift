@@ -26,7 +26,7 @@ package struct NamePatterns {
     /// The largest number of patterns in one list.
     private static let countMax = 10_000
 
-    /// The patterns that can only be meant as names, which need no regular expression.
+    /// The patterns that contain only the characters of a topic name. They are compared literally.
     package private(set) var literals: Set<Identifier> = []
     private var compiled: [Compiled] = []
 

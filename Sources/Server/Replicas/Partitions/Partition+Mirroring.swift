@@ -29,9 +29,9 @@ extension Partition {
     /// True if the log has only the source's leader epochs. A leader then does not add its own epoch to the log.
     var keepsSourceEpochs: Bool { mirror.map { !$0.topic.phase.isDetached } ?? false }
 
-    /// Returns true if a leader epoch without records must be removed, because it would reject the source's lower
-    /// epochs. A follower whose records have all been deleted keeps its epoch. Only that epoch can reveal that the
-    /// follower has missed a failback.
+    /// Returns true if the log must drop a leader epoch that has no records, because the log would otherwise reject the
+    /// source's batches, which have lower epochs. A follower whose records have all been deleted keeps its epoch,
+    /// because only that epoch can reveal that the follower has missed a failback.
     func mustDropEmptyEpoch(asLeader isLeader: Bool) -> Bool {
         let isPurged = log.logStartOffset > .zero && log.logStartOffset == log.logEndOffset
         return keepsSourceEpochs && (isLeader || !isPurged)
@@ -84,9 +84,10 @@ extension Partition {
                 + "source cluster, or fail over with martlet cluster-mirrors --stop."
             return .rejected(.failure(.policyViolation, message))
         }
-        // The transactions of this cluster's coordinators have no records in a mirrored log, so their markers are
-        // dropped. During a failover the coordinator retries, because another replica may already accept records. The
-        // coordinator also retries until a failback has replaced the log's own records, because it can be cancelled.
+        // The request writes a transaction marker. This cluster's transactions have no records in a mirrored log, so
+        // the marker is normally acknowledged and dropped. In two cases a retriable error is returned instead. During a
+        // failover, another replica may already accept records. During a failback that has not replaced the log's own
+        // records yet, the failback can still be cancelled, and these records then need the marker.
         return topic.phase == .stopping || mirror.cut.keepsOwnRecords
             ? .rejected(.failure(.notLeaderOrFollower))
             : .appended(ProducePartitionResult(), requiredOffset: .zero)
@@ -105,7 +106,7 @@ extension Partition {
 
     /// Appends batches as the leader, without changing their offsets and leader epochs.
     package func appendMirrored(_ batches: SharedBytes, recordCount: Int) throws(LogError) {
-        // If the disk fills up, only the first of several segments may have been written.
+        // Report the append even if it throws, because a full disk can fail the append after it wrote some batches.
         defer { appendedAsLeader(bytes: batches.count, records: recordCount) }
         _ = try log.append(replicated: batches, now: context.loop.wallTime)
     }
@@ -124,8 +125,9 @@ extension Partition {
     /// Returns the offset to which the log is truncated if its records from `offset` on must be removed.
     ///
     /// A failback also undoes the compaction and the deletions that the divergent records have caused. The whole log is
-    /// removed if compaction has passed `offset`, because a removed record may have replaced an earlier record. The log
-    /// start offset decreases if it is above `offset`, because the source has other records at these offsets.
+    /// removed if compaction has passed `offset`, because a divergent record may have replaced an earlier record with
+    /// the same key. The log start offset decreases if it is above `offset`, because the source has other records at
+    /// these offsets.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
         // In the other phases, an offset gap beyond `offset` was copied from the source, and affects no earlier record.

@@ -10,7 +10,7 @@ package import ToolKit
 package enum ClusterMirrorsCommand: Tool {
     package static let name = "cluster-mirrors"
     package static let summary = "Mirror the topics of another cluster, and fail over to them."
-    /// No release of Kafka has the script of KIP-1279.
+    /// Empty, because no Kafka release contains the script that KIP-1279 proposes.
     package static let scripts: [String] = []
     package static let flags = [
         Flag.bootstrapServer, Flag.commandConfig, Flag.timeout,

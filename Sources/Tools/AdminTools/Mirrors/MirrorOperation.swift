@@ -12,7 +12,7 @@ struct MirrorOperation {
     private typealias Topic = ClusterMirrorResult.Topic
 
     private static let pollInterval = Duration.milliseconds(50)
-    /// The time after which the tool prints what it is waiting for.
+    /// The time after which the tool prints the problems that delay the command.
     private static let quietPeriod = Duration.seconds(3)
 
     let command: ClusterMirrorCommand
@@ -28,7 +28,7 @@ struct MirrorOperation {
     }
 
     func run(_ action: ClusterMirrorAction) async throws(ToolFailure) -> Int32 {
-        // The failover removes the evidence of what it sets aside.
+        // Describe the mirror first, because the number of offsets beyond the cut is unavailable after the failover.
         let before = action == .stop ? try await describe()?.mirrors.first : nil
         let result = try await execute(command)
         for warning in result.warnings { output.error("Warning: \(warning)") }
@@ -102,8 +102,8 @@ struct MirrorOperation {
         return reportFailures(of: topics)
     }
 
-    /// Returns the topics that are still switching to the phase `mirroring`, in which the brokers make the source's
-    /// topics writable again. Returns the tool's failure, or nil if no switch was cancelled.
+    /// Cancels an unfinished switch by resuming the topics that are still switching. The brokers then make the source's
+    /// topics writable again. Returns the failure to report, or nil if no topic was still switching.
     private func cancelSwitch(of names: [Identifier]) async -> ToolFailure? {
         do {
             let mirror = try await describe()?.mirrors.first
@@ -140,7 +140,8 @@ struct MirrorOperation {
         }
     }
 
-    /// Waits until the selected topics are in a final phase, and all live brokers know that. Returns these topics.
+    /// Waits until the selected topics are in a final phase, and all live brokers have applied the revision with that
+    /// phase. Returns the selected topics.
     private func wait(
         for result: ClusterMirrorResult, until isFinal: (MirrorPhase) -> Bool = { _ in true }
     )
