@@ -22,7 +22,7 @@ package struct RecoveredMetadata {
     /// The snapshot's ID, which is beyond the log of every former voter and observer.
     package let snapshotID: OffsetAndEpoch
     package private(set) var records: [MetadataRecord] = []
-    /// The partitions for which only lost brokers are known to have all acknowledged records.
+    /// The partitions in which every replica that is known to have all acknowledged records is on a lost broker.
     package private(set) var unavailablePartitions: [TopicPartition] = []
 
     /// - Parameters:

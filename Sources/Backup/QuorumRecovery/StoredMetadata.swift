@@ -147,8 +147,8 @@ package struct StoredMetadata {
 
     // MARK: The end of the log
 
-    /// Throws if other files in the log directory show that the metadata once reached beyond its present end. A log
-    /// that was cut short otherwise looks like a log with an incomplete last write.
+    /// Throws if other files in the log directory show that the metadata log once extended beyond its current end.
+    /// Without this check, a truncated log would look like a log with an incomplete last write.
     package func checkComplete(in logDirectory: String, on fileSystem: any FileSystem)
         throws(QuorumRecoveryError)
     {

@@ -100,7 +100,7 @@ package struct BackupAccess: Sendable {
         return try await perform { $0.findPoint(at: time, then: $1) }
     }
 
-    /// Passes the objects of a restore to `body`, and returns the offsets that damaged objects have lost.
+    /// Passes the objects of a restore to `body`, and returns the offsets that are lost because of damaged objects.
     ///
     /// - Parameter readsChunks: Whether to read the selected chunks. Otherwise only missing objects and corrupt
     ///   manifests are noticed.

@@ -80,7 +80,8 @@ package struct ClusterRestore: Sendable {
     /// The ID of the new cluster.
     package var clusterID: String { chosenClusterID ?? plan.clusterID }
 
-    /// Whether the cluster ID is independent of the plan, and thus does not keep nodes of different plans apart.
+    /// Whether the user has chosen the cluster ID. Nodes that were restored from different plans then have the same
+    /// cluster ID, so the ID does not make them reject each other.
     var hasChosenClusterID: Bool { clusterID != plan.clusterID }
 
     /// The first records of the new cluster's metadata log.
@@ -159,7 +160,8 @@ package struct ClusterRestore: Sendable {
         )
     }
 
-    /// Reads what the restore would read, prints the node's partitions and their sizes, and changes nothing.
+    /// Performs a dry run: reads the objects that the restore would read, and prints the node's partitions and their
+    /// sizes.
     func printPlan(_ formatter: StorageFormatter, logDirectories: [String])
         async throws(ToolFailure)
     {

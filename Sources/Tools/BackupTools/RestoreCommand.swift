@@ -103,8 +103,9 @@ package enum RestoreCommand: Tool {
         return ExitCode.success
     }
 
-    /// Requires that `--time` names the point. Without `--time`, each node would restore the point that is the newest
-    /// at that moment. With a chosen cluster ID, the nodes would notice the difference only after they have started.
+    /// Throws unless `--time` is the exact time of the restore point. Without `--time`, each node would restore the
+    /// point that is the newest at that moment. With a chosen cluster ID, the nodes would detect the difference only
+    /// after they have started.
     private static func requireExactTime(of restore: ClusterRestore, _ arguments: Arguments)
         throws(ToolFailure)
     {

@@ -172,7 +172,8 @@ struct RestoreDrill {
         }
     }
 
-    /// Compares the offsets of the groups with the point, because the source cluster has newer committed offsets.
+    /// Compares the restored groups' offsets with the restore point. The source cluster cannot serve as the reference,
+    /// because its groups have committed newer offsets.
     private func compareGroups(of point: RestorePoint, in restored: Side) async throws(ToolFailure)
         -> [String]
     {

@@ -49,7 +49,8 @@ struct RestoredTopic {
 
     var groups: Set<Identifier> { Set(groupOffsets.values.flatMap(\.keys)) }
 
-    /// The records that follow the records of the backup in the first partition.
+    /// The records that the restore appends to the first partition after the backed-up records. Only the schema
+    /// registry's topic has such records, which reserve schema IDs.
     var closingRecords: [Record] {
         guard name == SchemaIDs.topic else { return [] }
         return point.schemaIDReservations.enumerated().map { index, entry in
@@ -59,7 +60,8 @@ struct RestoredTopic {
         }
     }
 
-    /// A number that identifies this restore, so that `--resume` never writes to another topic.
+    /// A number that identifies this restore, so that `--resume` never writes to a topic that this restore has not
+    /// created.
     private var identity: Int64 {
         point.time.rawValue &+ (partitions.map(\.id).min()?.rawValue ?? 0)
     }
@@ -92,8 +94,9 @@ struct RestoredTopic {
                 + "interrupted restore has created it, pass --resume.")
     }
 
-    /// Creates the new topic, and returns whether the records can keep their offsets. Apache Kafka rejects the config
-    /// that allows this, and Kafka before 3.6 also rejects the configs for the limits of timestamps.
+    /// Creates the new topic, and returns whether the records can keep their offsets. Keeping the offsets needs the
+    /// config `restore.producer.id`, which Apache Kafka rejects. Kafka before 3.6 also rejects the configs that lift
+    /// the timestamp limits. The method retries without the rejected configs.
     func create(_ admin: Admin, replicationFactor: Int?) async throws(ToolFailure) -> Bool {
         let brokerCount = try await requireSuccess(await admin.describeCluster()).nodes.count
         let factor =

@@ -180,8 +180,8 @@ struct TopicRestore {
 
     // MARK: Groups
 
-    /// Throws if a group of a topic that keeps its name has members. These members would read the topic while the topic
-    /// is being filled, and the coordinator would reject the restored offsets.
+    /// Throws if a topic is restored under its original name and one of the topic's groups has members. These members
+    /// would read the topic while the topic is being filled, and the coordinator would reject the restored offsets.
     private func requireInactiveGroups(_ admin: Admin) async throws(ToolFailure) {
         let groups = Set(topics.filter { $0.target == $0.name }.flatMap(\.groups))
         guard !groups.isEmpty else { return }

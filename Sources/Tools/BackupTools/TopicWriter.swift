@@ -14,8 +14,8 @@ struct TopicWriter {
         let partition: TopicPartition
         let keepsOffsets: Bool
         var rewriter: PartitionRewriter
-        /// The last record that an interrupted restore has written to a topic with new offsets. The writer compares
-        /// this record with the backup's record, because another producer may have written to such a topic.
+        /// The last record that an interrupted restore has written, if the topic does not keep its offsets. The writer
+        /// compares this record with the backup's record, because another producer may have written to such a topic.
         var unchecked: ConsumerRecord?
     }
 

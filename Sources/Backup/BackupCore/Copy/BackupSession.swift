@@ -51,8 +51,8 @@ package struct BackupSession {
     static let checkpointInterval: Int64 = 64
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
-    /// The lag at which the session no longer trusts the value of `delete.retention.ms` that it has read. During a
-    /// longer period, the value may have been lowered and raised again without the session noticing.
+    /// The lag at which the session no longer relies on the value of `delete.retention.ms` that it has read. During a
+    /// longer period, the value may have been lowered and raised again between two reads of the configs.
     private static let unobservedTimeMax = Duration.minutes(5)
 
     /// The manifest of the last object, without its chunks. Before the first object, its sequence number is -1.
@@ -69,7 +69,8 @@ package struct BackupSession {
     /// The partitions that the current round leaves out, because they cannot be read.
     var leftOut: Set<TopicPartition> = []
     var attempt: Attempt?
-    /// The restore point that the next object will hold: the reading of the clock, and the configured interval.
+    /// The restore point that the next object will hold, given by its wall-clock time and the configured interval
+    /// between points.
     var pendingPoint: (clockTime: Timestamp, interval: Duration)?
     /// The point with which the next point is compared. Until this chain has a point, the caller provides the newest
     /// point of the previous chain. The caller also provides the point of a chain that is continued.
@@ -351,8 +352,8 @@ package struct BackupSession {
 
     // MARK: Objects
 
-    /// Records that the objects up to `sequence` have been read back from the store, so that the next process does not
-    /// have to read them at once.
+    /// Records that the objects up to `sequence` have been read back from the store, so that a restarted backup does
+    /// not have to verify these objects again first.
     package mutating func markVerified(upTo sequence: Int64) { state.verifiedSequence = sequence }
 
     /// Returns the content of the chain's next object. The caller must store every object, in order.

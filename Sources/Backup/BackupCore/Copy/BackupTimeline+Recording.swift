@@ -2,7 +2,8 @@ internal import InternalRecords
 internal import Model
 
 extension BackupTimeline {
-    /// The time between two points that is never an outage, however short the interval is.
+    /// The lower bound of the outage threshold. A shorter time between two points is never an outage, however short the
+    /// configured interval is.
     static let pointDistanceMin = Duration.seconds(10)
     /// A period without a point is an outage if the period exceeds the interval by this factor.
     private static let outageFactor: Int64 = 3
@@ -64,8 +65,9 @@ extension BackupTimeline {
         }
         func isRewound(_ earlier: RestorePoint.Partition, _ later: RestorePoint.Partition) -> Bool {
             let isShorter = later.cut.offsets.upperBound < earlier.cut.offsets.upperBound
-            // Two chains run concurrently until the new chain has a point. That point can be slightly behind the last
-            // point of the old chain, unless the copy of the log started later.
+            // The old chain keeps running until the new chain has its first point, so that point can be slightly behind
+            // the old chain's last point. A shorter log therefore proves a rewind only if the new chain started to copy
+            // the log after the old chain's last point.
             guard old.chain == new.chain else {
                 return isShorter && old.clockTime < later.log.startTime
                     && new.state.unreadPartitions[later.log.partition] == nil
@@ -142,8 +144,8 @@ extension BackupTimeline {
         }
     }
 
-    /// Prevents that the repeated deletions of one topic fill the timeline. Only the largest shortening of a topic is
-    /// kept, and the early deletions within one chain are summed up. Removes the entries that `events` replace, and
+    /// Keeps the repeated deletions of one topic from filling the timeline. Only the largest shortening of a topic is
+    /// kept, and the early deletions within one chain are summed. Removes the entries that `events` replace, and
     /// returns the events to add.
     private mutating func mergeRepeatedDeletions(_ events: [Event], at time: Timestamp) -> [Event] {
         events.compactMap { event in
@@ -165,7 +167,7 @@ extension BackupTimeline {
         }
     }
 
-    /// Clears the losses of the topics that have returned with their records, because they were undeleted or restored.
+    /// Clears the losses of the topics that exist again with their records, because they were undeleted or restored.
     private mutating func clearLosses(ofTopicsIn state: BackupState) {
         let topics = state.partitionsByTopic
         var byID: [TopicID: [RestorePoint.Partition]] = [:]

@@ -53,7 +53,8 @@ package struct LogTracker {
     /// True if an earlier process started this copy or a copy pass left this log out, and the log has not caught up
     /// yet.
     var isBehind = false
-    /// The high watermark in the last copy pass that reached the leader, or nil if this process has not reached it.
+    /// The high watermark from the last copy pass in which the leader responded, or nil if the leader has not responded
+    /// since this process started.
     var knownEnd: Offset?
     /// The runs that have ended since `holdChanges()`.
     private var finishedRuns: [TransactionRun] = []
@@ -129,7 +130,7 @@ package struct LogTracker {
         return commits.compactMapValues(\.value)
     }
 
-    /// Lowers the log start offset, because the leader has records again that were deleted before.
+    /// Lowers the log start offset, because previously deleted records have reappeared on the leader.
     mutating func lowerLogStart(to start: Offset) {
         (logStartOffset, confirmedEpoch) = (start, nil)
     }

@@ -38,7 +38,8 @@ package struct BackupState: Equatable, Sendable {
     /// The sequence number up to which a backup has read the chain back from the store and found it intact, or -1.
     package internal(set) var verifiedSequence: Int64 = -1
     var retentionSummaries: [LogID: RetentionSummary] = [:]
-    /// The size in bytes of all copied batches of each log. The size changes far more often than the log's summary.
+    /// The size in bytes of all copied batches of each log. The size is stored apart from `retentionSummaries`, because
+    /// it changes far more often.
     var copiedBytes: [LogID: Int64] = [:]
     /// The offset from which the chain has each log without a gap.
     var copyStarts: [LogID: Offset] = [:]

@@ -45,7 +45,8 @@ package struct BackupTimeline: Equatable, Sendable {
         package internal(set) var offsetCount: Int64 = 0
         /// The sum of the end offsets that the affected partitions had before the event.
         var endOffsetSum: Int64 = 0
-        /// The time at which retention would have deleted the lost records, or `.none` if no records are lost.
+        /// The time at which retention would have deleted the lost records, or `.none` if no records are lost. After
+        /// this time, the event no longer counts as a loss.
         var lossExpiry = Timestamp.none
 
         func isLoss(at time: Timestamp) -> Bool { time < lossExpiry }

@@ -19,7 +19,7 @@ package struct RetentionLimits: Equatable, Sendable {
         (self.ageMs, self.bytes) = (limit(ageMs), limit(bytes))
     }
 
-    /// Raises each limit to the limit of `other` if that limit keeps more records.
+    /// Replaces each limit with the corresponding limit of `other` if the limit of `other` keeps more records.
     mutating func raise(to other: RetentionLimits) {
         ageMs = min(ageMs, other.ageMs) < 0 ? -1 : max(ageMs, other.ageMs)
         bytes = min(bytes, other.bytes) < 0 ? -1 : max(bytes, other.bytes)
@@ -52,7 +52,7 @@ struct RetentionSummary: Equatable, Sendable {
     /// True if `martlet restore --topic` has written batches of this log.
     var isRestored = false
 
-    /// Receives the next copied batch, and keeps the batch if it is far enough from the previous sample.
+    /// Receives the next copied batch, and keeps it as a sample if its offset is far enough from the previous sample.
     mutating func add(_ batch: Sample, logStart: Offset) {
         let spacing = (batch.baseOffset - logStart) / Self.spacingDivisor
         if let last = samples.last, batch.baseOffset - last.baseOffset <= spacing { return }
@@ -78,7 +78,7 @@ struct RetentionSummary: Equatable, Sendable {
     /// Returns the time until which retention would have kept the records below `logStart`, or nil if retention may
     /// have deleted all these records by `now`.
     ///
-    /// The comparisons are tolerant, because the clock of the broker can differ from the clock of the backup, and
+    /// The comparisons allow a margin, because the clock of the broker can differ from the clock of the backup, and
     /// because `retention.bytes` also counts the records that are not committed yet.
     ///
     /// - Parameter remainingBytes: An upper bound of the size of the log from `logStart` on.

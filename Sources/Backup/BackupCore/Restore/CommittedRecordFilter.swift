@@ -28,7 +28,8 @@ package struct CommittedRecordFilter: Sendable {
         }
     }
 
-    /// Aborts the open transactions at offsets that are lost, because their markers may be lost too.
+    /// Treats all open transactions as aborted at `lost`, the start of a lost offset range, because their markers may
+    /// be in that range.
     package mutating func abortTransactions(before lost: Offset) {
         for (producer, first) in open where first < lost {
             aborted[producer, default: []].append(first..<lost)

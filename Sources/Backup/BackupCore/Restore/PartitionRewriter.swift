@@ -31,7 +31,7 @@ package struct PartitionRewriter: Sendable {
     /// The end offset of the new log after the batches that have been taken.
     private var written: Offset
     private var pending: [Record] = []
-    /// The groups whose offsets no added record has reached yet, in descending order of their offsets.
+    /// The groups whose committed offset is beyond all records added so far, in descending order of their offsets.
     private var waitingGroups: [(group: Identifier, offset: GroupOffset)]
     private var translated: [Identifier: GroupOffset] = [:]
 
@@ -61,7 +61,8 @@ package struct PartitionRewriter: Sendable {
         return offsets
     }
 
-    /// Adds the next committed record. Returns its offset in the new log, or nil if it precedes the log start offset.
+    /// Adds the next committed record. Returns the record's offset in the new log, or nil if the record precedes the
+    /// log start offset.
     package mutating func add(_ record: Record) -> Offset? {
         guard record.offset >= cut.lowerBound else { return nil }
         let offset = keepsOffsets ? record.offset : Offset(recordCount)

@@ -22,8 +22,8 @@ package struct RestorePlan: Sendable {
     /// The amount that is added to each leader epoch, so that the new epoch exceeds any epoch that clients may have
     /// seen since the restore point.
     static let epochIncrease: Int32 = 1_000
-    /// The step by which the leader epochs of an attached topic are raised. A source cluster that is still running
-    /// therefore does not reach the epochs of the restored cluster.
+    /// The step by which the leader epochs of an attached topic are raised. The step is large so that a source cluster
+    /// that is still running does not reach the epochs of the restored cluster.
     private static let attachedEpochStep: Int64 = 100_000
     /// The gap between the highest producer ID in the backup and the first producer ID that the restored cluster
     /// allocates. The gap also skips the IDs of producers that have no batch in the backup.

@@ -41,7 +41,7 @@ package struct LostRange: Sendable {
 }
 
 /// The offsets that a restore has to read. The selection receives the objects of a chain in order, and finds the
-/// offsets that damaged objects have lost (decision 0366).
+/// offsets that are lost because objects are damaged (decision 0366).
 package struct RestoreSelection: Sendable {
     private struct Log {
         let partition: RestorePoint.Partition
@@ -83,7 +83,8 @@ package struct RestoreSelection: Sendable {
         _ chunks: [ObjectManifest.Chunk], of object: ObjectName, isLast: Bool
     ) throws(BackupError) -> [LostRange] {
         var lost: [LostRange] = []
-        // Damage in this object can follow these chunks, so that damage remains a possible cause of later losses.
+        // A corrupt chunk of this object can come after these chunks, so the object's own damage remains a possible
+        // cause of later losses.
         let earlierCount = damages.count - (damages.last?.object == object ? 1 : 0)
         for chunk in chunks where needs(chunk) {
             guard let log = logs[chunk.log] else { continue }

@@ -2,8 +2,8 @@ internal import InternalRecords
 package import Model
 internal import TextFormats
 
-/// The result that a restore of one point will have: the topics that it restores, and the records that it does not
-/// restore although an earlier point had them. `restore`, `backup list` and `backup verify` all print this verdict.
+/// The predicted result of restoring one point: the topics that are restored, and the records that are not restored
+/// although an earlier point had them. `restore`, `backup list` and `backup verify` all print this verdict.
 ///
 /// Records are a loss if their topic or the end of their log has disappeared, or if they were deleted before the
 /// topic's retention had expired. Records that regular retention or compaction has removed are not a loss.
@@ -24,12 +24,13 @@ package struct RestoreVerdict: Sendable {
     package let shortenings: [BackupTimeline.Event]
     /// The partitions that the backup could not read for this point, in ascending order.
     package let unreadPartitions: [(partition: TopicPartition, unread: UnreadPartition)]
-    /// The topics whose retention has passed since the point, so that a restored cluster deletes all their records.
+    /// The topics whose `retention.ms` has elapsed since the point, so that a restored cluster deletes all their
+    /// records.
     package let expiredTopics: [Identifier]
-    /// The offsets that damaged objects have lost, as far as the caller has read the objects.
+    /// The offsets that are lost because of damaged objects, among the objects that the caller has read.
     package var lostRanges: [LostRange] = []
     private let selection: Set<Identifier>?
-    /// Messages for the user that describe what the backup does not know. They do not stop a restore.
+    /// Messages for the user that describe what the backup could not read or record. They do not stop a restore.
     package let warnings: [String]
 
     /// The topics whose loss the operator must accept, in ascending order. An empty name stands for the losses that

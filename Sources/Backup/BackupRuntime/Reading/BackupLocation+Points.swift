@@ -63,8 +63,8 @@ extension BackupLocation {
         }
     }
 
-    /// Lists the chains in ascending order. Fails if two chains belong to different clusters, because the backup cannot
-    /// know which chain the operator means.
+    /// Lists the chains in ascending order. Fails if two chains belong to different clusters, because it is then
+    /// ambiguous which cluster the operator wants to restore.
     package func listChainsOfOneCluster(then: @escaping Completion<[ChainListing]>) {
         listChains { result in
             guard case .success(let chains) = result, chains.count > 1 else { return then(result) }
@@ -142,8 +142,9 @@ extension BackupLocation {
         }
     }
 
-    /// Fails if the backup's clock was set back after the selected point, and then passed `time` again. The backup
-    /// cannot determine which readings were right, so the error names the point for each case.
+    /// Fails if `time` is ambiguous, because the backup's clock was set back after the selected point and then passed
+    /// `time` again. The backup cannot determine whether the clock was correct before or after the change, so the error
+    /// names the restore point for each case.
     ///
     /// - Parameter head: The last object to consider. Each call examines the newest correction up to this object.
     private func checkClock(

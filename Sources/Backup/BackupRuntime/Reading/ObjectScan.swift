@@ -16,7 +16,8 @@ package struct ScannedObject: Sendable {
     }
 
     package let manifest: ObjectManifest
-    /// The requested chunks, and the offsets that damaged objects have lost. The parts of a log are in offset order.
+    /// The requested chunks, and the offsets that are lost because of damaged objects. The parts of a log are in offset
+    /// order.
     package let parts: [Part]
     /// The size of the object in bytes.
     package let size: Int64
@@ -50,7 +51,7 @@ package final class ObjectScan {
     private var remaining: ArraySlice<Int64>
     private var unrequested: ArraySlice<Int64>
     private var expectedSequence: Int64
-    /// The objects since the last readable object whose manifests cannot be read.
+    /// The objects with unreadable manifests that follow the last readable object.
     private var unreadable: [ObjectDamage] = []
     private var readAheadBytes: Int64 = 0
     private var loaded: [Int64: Result<LoadedObject, BackupError>] = [:]
@@ -145,8 +146,8 @@ package final class ObjectScan {
 
     // MARK: Damage
 
-    /// Notes the objects that the listing lacks. The last missing object is noted separately, because the next object
-    /// has a copy of its manifest.
+    /// Records the objects that are missing from the listing as damaged. The last missing object gets a separate entry,
+    /// because the next object has a copy of its manifest.
     private func noteMissingObjects(before sequence: Int64) {
         defer { expectedSequence = sequence + 1 }
         guard expectedSequence < sequence else { return }
@@ -159,7 +160,7 @@ package final class ObjectScan {
         unreadable.append(ObjectDamage(last, .missing(last)))
     }
 
-    /// Returns a loaded object, or notes the damage and returns nil.
+    /// Returns a loaded object. If the object is damaged, records the damage and returns nil.
     private func readable(_ result: Result<LoadedObject, BackupError>, at sequence: Int64)
         throws(BackupError) -> LoadedObject?
     {

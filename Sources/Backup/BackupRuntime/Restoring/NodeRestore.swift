@@ -23,7 +23,7 @@ package final class NodeRestore {
     /// The number of bytes that are read between two updates of the progress file. A resumed restore repeats at most
     /// this much work.
     package var checkpointBytes: Int64 = 1 << 30
-    /// Returns whether the restore continues although damaged objects have lost these offsets.
+    /// Returns whether the restore continues although these offsets are lost because of damaged objects.
     package var acceptsLoss: (LostRange) -> Bool = { _ in false }
     /// The partitions that this node stores.
     package let partitions: [RestorePlan.Partition]

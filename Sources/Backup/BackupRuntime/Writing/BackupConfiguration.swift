@@ -17,7 +17,8 @@ package struct BackupConfiguration: Sendable {
     package var objectBytes = 32 << 20
     /// The maximum age of the configs, ACLs and quotas in a restore point.
     package var settingsMaxAge = Duration.seconds(30)
-    /// The time for which a partition or a broker that fails can delay the restore points. Later points leave it out.
+    /// The longest time for which an unreadable partition or an unresponsive broker can delay a restore point. After
+    /// this time, the backup takes restore points without that partition or broker.
     package var failureTimeout = Duration.seconds(10)
 
     package init() {}
@@ -31,12 +32,12 @@ package enum BackupEvent: Sendable {
     case restorePoint(Timestamp, partitionCount: Int, omissions: [String])
     /// A restore point is durable, but the partitions in `unread` could not be read for that point.
     case partialPoint(Timestamp, partitionCount: Int, omissions: [String], unread: [TopicPartition])
-    /// The backup has found that it cannot read something, or that the store lacks a guarantee.
+    /// The backup cannot read some of the cluster's data, or the store lacks a guarantee that the backup relies on.
     case omissions([String])
     /// All objects of this restore point have been read back from the store.
     case verified(Timestamp, chain: Int64)
-    /// An object is missing or corrupt, so a new chain replaces its chain. `intactPoint` is the time of the newest
-    /// restore point before the object, or `.none`.
+    /// An object is missing or corrupt, so the backup replaces the object's chain with a new chain. `intactPoint` is
+    /// the time of the newest restore point before the object, or `.none`.
     case damaged(BackupError, chain: Int64, intactPoint: Timestamp)
     case notice(BackupSession.Notice)
     /// A step has failed and will be repeated.

@@ -24,8 +24,8 @@ final class ChainAuditor {
         init(at sequence: Int64) { next = sequence }
     }
 
-    /// The limits on the older objects that one step reads again. A single object may exceed the size limit, and the
-    /// following steps then read no older object until the average is within that limit.
+    /// The limits on the older objects that one step reads again. A single object may exceed the size limit. The
+    /// following steps then read no older object until the average size per step is within the limit.
     private static let scrubObjectsMax = 8
     private static let scrubBytesMax = 4 << 20
 

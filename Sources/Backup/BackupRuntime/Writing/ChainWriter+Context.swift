@@ -42,7 +42,7 @@ extension ChainWriter {
             }
         }
 
-        /// Reports what the backup cannot read as soon as that is known, because the first point can take hours.
+        /// Reports the omissions as soon as they are found, because the first restore point can take hours.
         func report(omissions: [String]) {
             let all = omissions + (storeWarnings ?? [])
             if all != reportedOmissions { onEvent(.omissions(all)) }

@@ -118,7 +118,7 @@ final class ChainWriter {
         }
     }
 
-    /// Lets a chain without a point continue the timeline of the previous chain.
+    /// Makes a chain that has no restore point yet continue the timeline of the previous chain.
     private func inheritTimeline() {
         guard !hasPoint else { return }
         session.previousPoint = context.newestPoint
@@ -190,7 +190,7 @@ final class ChainWriter {
         }
     }
 
-    /// Returns true if the round continues without partitions that have failed.
+    /// Tries to leave the failed partitions out of the round. Returns true if the round can continue without them.
     private func leaveOut(_ failed: [TopicPartition], because error: BackupError) -> Bool {
         let timeout = context.configuration.failureTimeout
         guard session.leaveOut(failed, now: loop.now, timeout: timeout) else { return false }

@@ -12,8 +12,8 @@ extension BackupLocation {
     /// The key of the object with which a backup checks that the store rejects conditional overwrites.
     private static let writeCheckKey = "write-check"
 
-    /// Checks the guarantee on which the fencing of a second backup relies. Returns a message for the user if the store
-    /// lacks that guarantee.
+    /// Checks that the store rejects a conditional write to an existing key, which is what fences a second backup to
+    /// the same location. Returns a message for the user if the store lacks that guarantee.
     func checkConditionalWrites(isSecondWrite: Bool = false, then: @escaping Completion<String?>) {
         let content = SharedBytes(utf8: "martlet backup\n")
         retrying({

@@ -179,7 +179,8 @@ package final class SourceCluster {
 
     /// Lists the high watermarks or the log start offsets of partitions that have a leader.
     ///
-    /// - Parameter replicaID: A consumer sends -1. With any broker ID, `latest` returns the log end offset.
+    /// - Parameter replicaID: The request's replica ID. With -1, as a consumer sends it, `latest` returns the high
+    ///   watermark. With any broker ID, `latest` returns the log end offset.
     package func offsets(
         _ spec: OffsetSpec, of partitions: [TopicPartition], in topology: ClusterTopology,
         replicaID: Int32 = -1, then: @escaping (PartitionResults<Offset>) -> Void
@@ -259,7 +260,7 @@ package final class SourceCluster {
         }
     }
 
-    /// Fetches like `fetch`, but returns each partition's part of the response as it is.
+    /// Fetches like `fetch`, but returns each partition's part of the response unchanged.
     package func fetchPartitions(
         _ fetches: [BackupSession.Fetch], in topology: ClusterTopology, bytesMax: Int,
         waitsForRecords: Bool,

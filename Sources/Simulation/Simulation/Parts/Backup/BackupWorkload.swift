@@ -18,7 +18,8 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
 
     private let cluster: SimulatedCluster
     private let selection: SwarmSelection
-    /// The factor by which transfers and restore points are less frequent, because the run has other features too.
+    /// The factor by which transfers and restore points are less frequent. It is above 1 if the run also tests other
+    /// features.
     private let slowdown: Int
     private let admin: SimulatedAdmin
     private let store: SimulatedObjectStore
@@ -192,7 +193,7 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
         return actions[fault]?() != nil
     }
 
-    /// Starts a second backup, either beside the running backup or after killing that backup.
+    /// Starts a second backup, either concurrently with the running backup or after killing that backup.
     private func replaceBackup() {
         guard cluster.isChosen(oneIn: 2) else { return startBackup() }
         for backup in backups { backup.end() }
@@ -230,7 +231,7 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
         for (node, snapshot) in zip(cluster.nodes, snapshots) { node.restoreDisk(from: snapshot) }
         bank.acknowledged = acknowledged
         bank.start()
-        // Unless the backup keeps running, the new logs grow beyond its copy before it sees them.
+        // If the backup is paused, the new logs grow beyond the end of its copy before it reads them again.
         let (isPaused, isKilled) = (cluster.randomInt(0...3) > 0, cluster.randomInt(0...1) == 0)
         if isPaused { for backup in backups { backup.pause() } }
         healAndWait()
