@@ -72,7 +72,8 @@ struct TieredStorageSetup {
             warn: warn)
     }
 
-    /// Returns the identity of the broker's directory. If the identity is unknown, the result matches no earlier start.
+    /// Returns the identity of the broker's directory. If the identity cannot be read, returns a random value, which
+    /// matches no location in the bucket's owner object.
     private func location(in world: NodeEnvironment, log: Log) -> String {
         do {
             return try LinuxFileSystem().identity(ofDirectory: metadataDirectory)

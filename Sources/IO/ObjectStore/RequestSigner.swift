@@ -62,8 +62,8 @@ struct RequestSigner {
 }
 
 extension HTTPClientResponse {
-    /// The code of an AWS error response, or the empty string. The error's message is never used, because the message
-    /// may quote the request with its session token.
+    /// The code of an AWS error response, or the empty string. Unlike the error's message, the code never quotes the
+    /// request, which may contain a session token.
     var errorCode: String { String((xmlElementText("Code") ?? "").prefix(64)) }
 
     /// The store's explanation of an error, shortened and without control characters, or nil if there is none.

@@ -126,7 +126,7 @@ package final class S3Client {
     }
 
     /// Returns a value of an object's user-defined metadata, or nil if the object does not exist. The value is empty if
-    /// the object lacks the name, or if the object is empty or archived and therefore cannot be read.
+    /// the object has no metadata with that name, or if the object is empty or archived and therefore cannot be read.
     package func metadataValue(named name: String, of key: String) throws(ObjectStoreError)
         -> String?
     {

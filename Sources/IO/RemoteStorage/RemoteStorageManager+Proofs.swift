@@ -2,7 +2,7 @@ internal import Bytes
 public import Ports
 internal import Synchronization
 
-/// The methods that prove that the store has the objects of a segment (decision 0371).
+/// The methods that verify that the store has the objects of a segment (decision 0371).
 extension RemoteStorageManager {
     /// The size and the CRC-32C of the bytes of an object.
     private struct Digest: Equatable, Sendable {

@@ -50,8 +50,8 @@ public final class RemoteStorageManager: Sendable {
 
     // MARK: Uploading
 
-    /// Uploads the log, the indexes and the manifest, in this order. A success proves that the store has these bytes.
-    /// After a failure, some of the objects may exist, and the caller must `delete` the segment.
+    /// Uploads the log, the indexes and the manifest, in this order. A success means that the stored bytes have been
+    /// verified. After a failure, some of the objects may exist, and the caller must `delete` the segment.
     public func upload(_ upload: SegmentUpload, completion: @escaping Completion<UploadedSegment>) {
         let cipher = keyPairs == nil ? nil : SegmentCipher.random(using: entropy)
         let encryption = UploadEncryption(cipher: cipher, entropy: entropy)

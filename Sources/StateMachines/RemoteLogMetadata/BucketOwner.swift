@@ -14,7 +14,8 @@ public struct BucketOwner: Hashable, Sendable {
         case outdatedMetadata
     }
 
-    /// The properties of a broker process that a copy of the broker's disks does not carry (decision 0411).
+    /// The properties of a broker process that differ in a process that runs on a copy of the broker's disks (decision
+    /// 0411).
     public struct BrokerIdentity: Hashable, Sendable {
         /// The incarnation ID with which the process has registered.
         public let incarnation: String
@@ -33,7 +34,8 @@ public struct BucketOwner: Hashable, Sendable {
     /// The maximum size of the owner object in bytes.
     public static let sizeMax = 256 << 10
     private static let renewalInterval = Duration.minutes(5)
-    /// The minimum number of tokens that the config keeps, so that a late write of the object fences no broker.
+    /// The minimum number of tokens that the config keeps, so that a delayed write of an older owner object does not
+    /// fence any broker.
     private static let tokensMin = 16
 
     public let clusterID: String

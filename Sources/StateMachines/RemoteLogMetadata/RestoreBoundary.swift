@@ -35,12 +35,13 @@ public struct RestoreBoundary: Hashable, Sendable {
         return "\(topicID.description):\(firstEpoch.rawValue):\(offsets)"
     }
 
-    /// Returns the end offset of a partition at the restore point. The result is zero for a later partition.
+    /// Returns the end offset of a partition at the restore point. The result is zero for a partition that was added
+    /// after the restore.
     public func endOffset(of partition: Int32) -> Offset {
         endOffsets.indices.contains(Int(partition)) ? endOffsets[Int(partition)] : .zero
     }
 
-    /// Returns true if the source cluster has uploaded a segment.
+    /// Returns true if `segment` was uploaded by the source cluster.
     public func isOfSource(_ segment: RemoteSegmentMetadata) -> Bool {
         segment.lastEpoch < firstEpoch
     }

@@ -27,8 +27,8 @@ package struct StoredTopic {
     /// One sentence for each segment that has a deletion mark and a manifest, but cannot be read.
     package var damageOfDeletedSegments: [String] = []
 
-    /// True if the segments without a manifest have records that no intact segment has, and cannot be the interrupted
-    /// upload at the end of a partition. Such segments remain if the bucket was copied incompletely.
+    /// True if segments without a manifest hold offsets that no intact segment holds, other than one interrupted upload
+    /// at the end of a partition. Such segments remain if the bucket was copied incompletely.
     package var lacksManifests: Bool {
         let intact = Dictionary(grouping: segments, by: \.partition)
         return Dictionary(grouping: unfinished, by: \.partition).contains { partition, names in

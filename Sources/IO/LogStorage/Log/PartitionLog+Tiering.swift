@@ -190,7 +190,8 @@ extension PartitionLog {
     public func markTiered() throws(LogError) {
         guard !isTiered else { return }
         try ensureFilesExist()
-        // Recovery no longer raises the start offset of a tiered log to the base offset of the first segment.
+        // Store the start offset too, because recovery does not raise the start offset of a tiered log to the base
+        // offset of its first segment.
         local.manifest.edit { ($0.isTiered, $0.startOffset) = (true, earliestOffset) }
         do throws(LogError) {
             try local.storeManifest(by: .now)

@@ -9,7 +9,8 @@ package import ProducerState
 /// the object store.
 package protocol RemoteLogAccess: AnyObject {
     /// True if the broker has confirmed that its cluster owns the bucket. Otherwise the topic configs may be outdated
-    /// or belong to a copy of the cluster, and must not make a replica give up remote records (decision 0370).
+    /// or belong to a copy of the cluster, and a replica must not discard remote records because of these configs
+    /// (decision 0370).
     var ownsBucket: Bool { get }
     /// Reads batches from `request.offsets`, which must begin below the local log. If the result is `pending`, the
     /// implementation calls `Partition.remoteReadFinished` when the read should be repeated.

@@ -54,7 +54,8 @@ final class BucketOwnership: Sendable {
         }
     }
 
-    /// The failure that reports that this broker belongs to the owner but may be part of a copy of the cluster, or nil.
+    /// The failure to report if this broker belongs to the owner but may be part of a copy of the cluster. Otherwise
+    /// nil.
     var unconfirmedFailure: RemoteLogFailure? {
         guard state.withLock({ if case .owned(_, false) = $0 { true } else { false } }) else {
             return nil
@@ -110,7 +111,8 @@ final class BucketOwnership: Sendable {
         store.readWhole(key, sizeLimit: BucketOwner.sizeMax, completion: resume)
     }
 
-    /// Replaces the owner object. The caller must have read the owner object directly before.
+    /// Replaces the owner object. The write is unconditional, so the caller must have read the owner object immediately
+    /// before.
     func replace(
         with owner: BucketOwner, in context: ShardContext, _ completion: @escaping Completion
     ) {

@@ -28,14 +28,14 @@ struct DownloadRanges: Hashable {
         sizes.map { range(containing: position, size: $0) }
     }
 
-    /// Returns the bytes from `position` to the end of each range that contains `position`.
+    /// For each range that contains `position`, returns the part from `position` to the end of that range.
     func ends(from position: Int) -> [Range<Int>] {
         guard position < segmentSize else { return [] }
         return ranges(containing: position).map { position..<$0.upperBound }
     }
 
-    /// Returns the range to download for a reader at `position`. The range repeats less than `smallestSize` of the
-    /// bytes before that position, and exceeds `sizeLimit` only if every range does.
+    /// Returns the range to download for a reader at `position`. The range starts less than `smallestSize` bytes before
+    /// that position. Its size exceeds `sizeLimit` only if `smallestSize` does.
     func download(at position: Int, sizeLimit: Int) -> Range<Int> {
         let start = position / smallestSize * smallestSize
         let size = sizes.first { $0 <= sizeLimit && start % $0 == 0 } ?? smallestSize

@@ -78,7 +78,7 @@ extension RemoteLogFailure {
         }
     }
 
-    /// The level at which this failure is logged. A failure that only an operator can end is an error.
+    /// The level at which this failure is logged. A failure that needs an operator's action is logged as an error.
     var logLevel: LogLevel {
         switch cause {
         case .store(let kind):

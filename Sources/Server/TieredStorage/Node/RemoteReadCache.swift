@@ -117,8 +117,9 @@ final class RemoteReadCache: Sendable {
             if case .success? = entries[key]?.result { entries[key]?.protectedUntil = time }
         }
 
-        /// Evicts unprotected entries until at most `target` bytes are in use or no unprotected entry remains. The
-        /// entries without unread records go first, and each kind goes in the order of its last use.
+        /// Evicts unprotected entries until at most `target` bytes are in use or no unprotected entry remains. Entries
+        /// without unread records are evicted first. Within each of the two kinds, the least recently used entry is
+        /// evicted first.
         mutating func evict(
             downTo target: Int, except kept: [Key] = [], keepsUnread: Bool = false, now: Instant
         ) {
@@ -150,8 +151,8 @@ final class RemoteReadCache: Sendable {
     let bytesMax: Int
     /// The preferred size in bytes of a block, which is the largest download for a waiting reader.
     let blockBytes: Int
-    /// The buffers of downloaded records. The pool can refer to all buffers of a cache of the default size, and keeps
-    /// the buffers that one eviction frees in such a cache.
+    /// The buffers of downloaded records. The pool is large enough to track all buffers of a cache of the default size,
+    /// and to retain the buffers that one eviction frees in such a cache.
     let piecePool = BufferPool(buffersMax: 640, freeBuffersMax: 64)
     private let queuedLoadsMax: Int
     private let gauge: Gauge
@@ -202,7 +203,7 @@ final class RemoteReadCache: Sendable {
         return hasWaited && state.withLock { $0.loadCount < max(bytesMax / 8 / size, 1) }
     }
 
-    /// Replaces downloaded records with their end from `position` on, which is all that their reader still needs.
+    /// Shrinks a cache entry to its bytes from `position` on, because its reader no longer needs the earlier bytes.
     func keepEnd(of records: DownloadedRecords, in segment: UUID, from position: Int, now: Instant)
     {
         let end = DownloadedRecords(endOf: records, from: position)

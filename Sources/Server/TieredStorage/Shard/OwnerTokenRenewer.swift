@@ -13,8 +13,9 @@ internal import Telemetry
 /// One run adds a token to the cluster metadata, and the next run writes that token to the owner object. The other
 /// brokers have received the token by then.
 ///
-/// Only a confirmed broker writes the owner object, so a copy of the cluster never fences the original cluster. A
-/// confirmed broker also confirms the other brokers of its cluster (decision 0411).
+/// Only a confirmed broker, which is known not to be part of a copy of the cluster, writes the owner object. A copy
+/// therefore never fences the original cluster. A confirmed broker also confirms the other brokers of its cluster
+/// (decision 0411).
 final class OwnerTokenRenewer {
     /// A token that a run has added to the cluster metadata.
     private struct IssuedToken {
@@ -47,7 +48,8 @@ final class OwnerTokenRenewer {
         if changeOffset == nil || delta.configs.elements.contains(where: { $0.kind == .topic }) {
             changeOffset = context.image.position.lastOffset
         }
-        // A rolling restart can move all brokers within one task interval, so a new process is confirmed at once.
+        // Confirm a restarted broker at once, because a rolling restart can move all brokers to other locations within
+        // one task interval.
         let hasNewProcess = delta.brokers.elements.contains {
             delta.before.broker($0)?.incarnationID != context.image.broker($0)?.incarnationID
         }
@@ -107,7 +109,8 @@ final class OwnerTokenRenewer {
         guard dueCount > rank * Self.runsPerRank else { return finish(nil) }
         var next = owner
         next.addresses = context.brokerAddresses
-        // A new broker cannot upload until the object has its address, so the addresses do not wait for a token.
+        // Write changed addresses without waiting for a token, because a new broker cannot upload until the owner
+        // object has its address.
         guard next == owner else {
             return service.ownership.replace(with: next, in: context, finish)
         }

@@ -18,8 +18,8 @@ extension TieredPartition {
         partition.log.sealedSegments.map { LocalSegment($0.offsets, size: Int64($0.size)) }
     }
 
-    /// The limits for the remote segments. A topic that is not tiered may be compacted, so it has no limits. No
-    /// limits apply during the deletion hold either, or unless this cluster owns the bucket.
+    /// The retention limits for the remote segments. A topic that is not tiered may be compacted, so it has no limits.
+    /// There are also no limits during a deletion hold, or if this cluster does not own the bucket.
     private var retention: RemoteRetention {
         guard partition.settings.tiering != nil, !context.isDeletionHeld, manager.ownsBucket else {
             return RemoteRetention(age: nil, bytes: nil)

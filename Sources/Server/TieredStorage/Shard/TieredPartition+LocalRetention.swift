@@ -13,7 +13,7 @@ internal import ServerCore
 extension TieredPartition {
     /// The time for which a replica on a full disk waits for the store to confirm that the objects exist.
     private static let fullDiskTimeout = Duration.seconds(2)
-    /// On a disk that is low on space, each pass frees the size of the local log divided by this number.
+    /// On a disk that is low on space, each pass tries to free the size of the local log divided by this number.
     private static let lowSpaceDivisor: Int64 = 4
 
     func applyLocalRetention() {
@@ -101,7 +101,8 @@ extension TieredPartition {
         return kind == .unavailable || kind == .tooManyRequests
     }
 
-    /// Checks the remote segments that cover the offsets, and deletes each local segment once it is covered.
+    /// Checks the objects of the remote segments that cover `offset..<end`. After each successful check, deletes the
+    /// local segments that the checked remote segment covers.
     private func confirmObjects(from offset: Offset, below end: Offset) {
         guard offset < end, isCurrent, let part = remoteLog().part(at: offset) else {
             return finish(\.confirming, "confirmUpload", nil) {}
@@ -121,7 +122,8 @@ extension TieredPartition {
             guard error.isDamage, mayLead,
                 remoteLog().list.state(of: part.segment.id) == .copyFinished
             else { return failed(nil) }
-            // After a withdrawal, the leader uploads all its local records again.
+            // The uploaded segment is damaged. Withdraw the remote segments, so that the leader uploads all its local
+            // records again.
             enqueue(in: manager.copies, completion: failed) { [self] end in
                 service.metadata.append([.withdrawal], of: name, in: context, then: end)
             }

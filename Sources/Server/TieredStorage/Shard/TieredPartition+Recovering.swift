@@ -112,8 +112,8 @@ extension TieredPartition {
             context: context, completion: completion)
         let (number, boundary) = (name.key.partition, restoreBoundary)
         let localStart = log.logEndOffset > .zero ? log.logStartOffset : nil
-        // A read-only cluster uploads nothing. A segment that reaches into its own records therefore belongs to another
-        // cluster, even if the leader epochs are equal.
+        // A read-only cluster uploads nothing. A segment that overlaps the records of the local log was therefore
+        // uploaded by another cluster, even if the leader epochs are equal.
         let ownRecordsStart = context.isBucketReadOnly && log.size > 0 ? localStart : nil
         discovery.isExcluded = { segment in
             ownRecordsStart.map { segment.endOffset >= $0 } == true
@@ -132,7 +132,8 @@ extension TieredPartition {
             .flatMap { RestoreBoundary(parsing: $0, of: name.key.topicID) }
     }
 
-    /// True if the index lacks records that a restore has left in the bucket of the source cluster (decision 0410).
+    /// True if the remote log metadata lacks records that a restore has left in the bucket of the source cluster
+    /// (decision 0410).
     var lacksAttachedSegments: Bool {
         guard isLoaded, service.metadata.loss == nil, let gap = remoteLog().offsetsWithoutMetadata,
             let boundary = restoreBoundary
@@ -140,7 +141,8 @@ extension TieredPartition {
         return gap.lowerBound < boundary.endOffset(of: name.key.partition)
     }
 
-    /// Indexes the segments that a restore has left in the bucket. The leader accepts writes in the meantime.
+    /// Adds the segments that a restore has left in the bucket to the remote log metadata. The leader accepts writes in
+    /// the meantime.
     func indexAttachedSegments() {
         guard mayLead, recovering.mayStart(at: context.loop.now), lacksAttachedSegments else {
             return

@@ -184,7 +184,7 @@ struct CachedSegment {
     }
 
     /// Throws if the cache does not admit the missing chunks among `needed`. The reader then keeps only the start of
-    /// its next batch in the cache, so that the other partitions get their turn.
+    /// its next batch in the cache, which frees memory for the other partitions.
     private func requireAdmission(
         of needed: [(key: RemoteReadCache.Key, size: Int)], toRead positions: Range<Int>
     ) throws(ReadInterruption) {

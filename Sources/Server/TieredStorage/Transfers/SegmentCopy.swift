@@ -25,7 +25,7 @@ final class SegmentCopy {
     private let service: RemoteLogService
     private let isWanted: () -> Bool
     private let completion: (RemoteLogFailure?) -> Void
-    /// Called after each step of the verification, and while the copy waits for its quota.
+    /// Called when the copy starts, and repeatedly while the copy waits for its quota.
     var progressed: () -> Void = {}
     private var context: ShardContext { partition.context }
     private var name: RemotePartitionName {
@@ -103,7 +103,7 @@ final class SegmentCopy {
             log: .file(file, size: Int(metadata.size)), indexes: indexes)
         upload.indexInterval = partition.log.configuration.indexIntervalBytes
         upload.headerCheck = source.spanVerifier
-        // The segment is uploaded after the log scrubber has repaired it.
+        // Report a corrupt batch to the log scrubber. A later attempt uploads the segment after the repair.
         upload.onCorruption = context.callback { [self] (offset: Offset) in
             guard isWanted() else { return }
             partition.replicaManager.corruptionListener?.reportCorruption(

@@ -8,8 +8,9 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// One attempt of an elected replica to find and index the segments that reach further than both its log and the remote
-/// log metadata (decision 0372). Confined to the partition's loop.
+/// One attempt of an elected replica to find the segments in the bucket that end beyond both its local log and the
+/// remote log metadata, and to index them, that is, to add them to that metadata (decision 0372). Confined to the
+/// partition's loop.
 ///
 /// Such segments exist if the topic was attached to the bucket, or if the log and the metadata have both lost records.
 final class SegmentDiscovery {
@@ -102,7 +103,8 @@ final class SegmentDiscovery {
         }
     }
 
-    /// Indexes the segments in ascending order, so that an interrupted attempt leaves the last segment unindexed.
+    /// Indexes the segments in ascending order. After an interruption the last segment is thus still unindexed, so the
+    /// next attempt detects the missing segments.
     private func index(_ segments: ArraySlice<ListedSegment>) {
         typealias Outcome = Result<RemoteSegmentMetadata, RemoteStorageError>
         let batch = Array(segments.prefix(Self.batchSize))

@@ -38,8 +38,8 @@ extension TieredCluster {
         cluster.waitUntilHealthy()
     }
 
-    /// Loses the metadata topic, and then appends the records that `martlet tiered-storage repair` appends. The cluster
-    /// must be healthy.
+    /// Deletes and recreates the metadata topic, and then appends the records that `martlet tiered-storage repair`
+    /// appends. The cluster must be healthy.
     func loseAndRepairIndex(of partitions: [TopicPartition], using admin: SimulatedAdmin) {
         var stored: [StoredSegment] = []
         restartWithEmptyMetadataTopic(using: admin) {

@@ -69,7 +69,8 @@ extension NodeObservations {
             kind = (.warning, .remoteUpload)
             problem = "cannot upload segments, because \(cause). The segments stay on its disk."
         case .read:
-            // A missing or corrupt object does not heal with time.
+            // A missing or corrupt object stays an error regardless of the failure's age, because retries cannot fix
+            // it.
             let isDamage = ["missing-object", "corrupt-object"].contains(failure.cause)
             kind = (
                 isDamage || failure.age < Self.recentReadFailureAge ? .error : .note, .remoteRead
@@ -103,7 +104,7 @@ extension NodeObservations {
                 "cannot restore its lost producer snapshots, because \(cause). It rejects read_committed "
                 + "fetches and uploads no segments."
         }
-        // Wrong credentials never recover by themselves, and they also fail every read of remote records.
+        // Wrong credentials are an error, because they need an operator and also fail every read of remote records.
         let lacksCredentials = ["access-denied", "missing-credentials"].contains(failure.cause)
         return HealthFinding(
             lacksCredentials && kind.severity == .warning ? .error : kind.severity, kind.check,

@@ -18,7 +18,7 @@ struct IndexRepair {
     let catalog: RemoteLogCatalog
     let isDryRun: Bool
 
-    /// Returns the segments that the metadata neither offers to readers nor marks as deleted.
+    /// Returns the listed segments that the metadata records neither as completely uploaded nor as deleted.
     func unindexedSegments(in inventory: BucketInventory) -> [ListedSegment] {
         var indexed = catalog.deletedSegments
         for key in catalog.cache.partitions {

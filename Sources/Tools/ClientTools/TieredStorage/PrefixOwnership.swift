@@ -10,7 +10,7 @@ internal import ToolKit
 
 /// A tool's view of the owner of a bucket's prefix (decision 0370).
 struct PrefixOwnership {
-    /// The time within which a renewal that the former owner had started is expected to reach the store.
+    /// The time within which a write of the owner object by the former owner is expected to reach the store.
     private static let settlingTime = Duration.seconds(2)
     private static let attemptsMax = 3
     private static let allBrokers = ConfigResource(.broker, "")
@@ -36,7 +36,7 @@ struct PrefixOwnership {
         }
     }
 
-    /// Returns the reason why the cluster must not change the bucket, or nil if the cluster may.
+    /// Returns the reason why the cluster must not change the bucket, or nil if the cluster may change the bucket.
     func denial(by owner: BucketOwner?) async throws(ToolFailure) -> String? {
         let clusterID = try await requireSuccess(await admin.describeCluster()).clusterID
         let configs = try await requireSuccess(await admin.describeConfigs([Self.allBrokers]))
@@ -82,7 +82,7 @@ struct PrefixOwnership {
         owner.token = token
         // The brokers must know the token before the store has it. They add their addresses to the object later.
         try await change(.append(BucketOwner.tokensConfigName, token))
-        // A write of the former owner that was in flight can undo the take-over.
+        // Retry, because a write of the former owner that was in flight can undo the take-over.
         for attempt in 1...Self.attemptsMax {
             try await write(owner)
             try await change(.set(BucketOwner.readOnlyConfigName, "false"))

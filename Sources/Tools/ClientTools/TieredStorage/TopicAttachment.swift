@@ -11,8 +11,8 @@ internal import WireMessages
 /// The creation of a topic that continues its segments in a bucket (decision 0372). The partitions' leaders index the
 /// segments themselves.
 struct TopicAttachment {
-    /// The distance between the last leader epoch in the bucket and the topic's first epoch. A former owner that is
-    /// still running therefore does not reach the epochs of this cluster's records.
+    /// The distance between the last leader epoch in the bucket and the topic's first epoch. The distance is large so
+    /// that a former owner that is still running does not reach the epochs of this cluster's records.
     private static let epochGap: Int32 = 100_000
     private static let indexingTimeout = Duration.minutes(10)
     private static let pollInterval = Duration.milliseconds(200)
