@@ -30,7 +30,7 @@ SEEDS = (
     "1-15 --tiered-targeted",
 )
 # Further samples of the same kinds of seed. A time budget may defer them.
-DEFERRABLE_SEEDS = ("regressions", "10-17", "3-4 --groups", "3-4 --shares", "1 --mirror")
+DEFERRABLE_SEEDS = ("regressions", "10-17", "3-4 --groups", "3-4 --shares")
 # The Swift tests that simulate whole clusters. They take most of the time of the Swift tests.
 SIMULATING_TESTS = r"^(Simulation|StreamsRuntime|ConnectCore|Registry)Tests\."
 QUICK_BINARY = ".build/quick/martlet"
