@@ -53,6 +53,11 @@ def requests(connection):
     }
 
 
+def idle_rate(counter):
+    """Returns the count per second of an idle node. The minimum excludes work that the node does only after its start."""
+    return min(counter.window(lambda: time.sleep(2)) for _ in range(3)) / 2
+
+
 class Allocations:
     """Counts a node's allocations by preloading counted.c."""
 
@@ -70,7 +75,7 @@ class Allocations:
         self.idle = 0
 
     def begin(self, pid):
-        self.idle = self.window(lambda: time.sleep(2)) / 2
+        self.idle = idle_rate(self)
 
     def window(self, work):
         before, began = allocations(self.path), time.monotonic()
@@ -102,7 +107,7 @@ class Instructions:
 
     def begin(self, pid):
         self.pid = pid
-        self.idle = self.window(lambda: time.sleep(2)) / 2
+        self.idle = idle_rate(self)
 
     def _send_command(self, command):
         subprocess.run(["vgdb", f"--pid={self.pid}", command], check=True, capture_output=True, timeout=60)
