@@ -78,7 +78,7 @@ struct TieredStorageSetup {
         do {
             return try LinuxFileSystem().identity(ofDirectory: metadataDirectory)
         } catch {
-            let warning = "The broker cannot tell its directory from a copy: \(error)."
+            let warning = "The broker cannot detect a copy of its directory: \(error)."
             log.warn("configuration", ["warning": warning])
             return UUID.random { world.entropy.next() }.description
         }
