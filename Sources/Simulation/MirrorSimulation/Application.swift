@@ -63,8 +63,8 @@ final class Application: @unchecked Sendable {
         }
     }
 
-    /// Appends a record to the queue. In half of the cases, the method then commits the next offset and deletes all
-    /// records.
+    /// Produces a record to the repartition topic. In half of the calls, the method then commits the next offset and
+    /// deletes the topic's records, as Kafka Streams does after it has processed them.
     private func enqueue(with producer: LoopProducer, _ admin: LoopAdmin) {
         let record = ProducerRecord(
             topic: Self.queue.topic, partition: 0, value: SharedBytes(utf8: "\(nextNumber)"))

@@ -47,7 +47,8 @@ struct RetentionSummary: Equatable, Sendable {
 
     /// The samples in ascending order. Only the first sample can be below the log start offset.
     private(set) var samples: [Sample] = []
-    /// The longest retention so far, or nil if the backup cannot read the topic's configs.
+    /// The longest retention settings that the backup has seen for this log's topic, or nil if the backup cannot read
+    /// the topic's configs.
     private(set) var limits: RetentionLimits?
     /// True if `martlet restore --topic` has written batches of this log.
     var isRestored = false

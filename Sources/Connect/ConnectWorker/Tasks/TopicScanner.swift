@@ -40,9 +40,10 @@ final class TopicScanner {
         (self.services, self.admin) = (services, admin)
     }
 
-    /// Returns the ID and the log start offsets of some topics, by name.
+    /// Returns the topic ID and the log start offsets of each selected topic, keyed by topic name.
     ///
-    /// - Parameter select: Selects the topics from the names of all topics that the scanner may describe.
+    /// - Parameter select: Receives the names of all topics that the scanner may describe, and returns the names of
+    ///   the topics to look up.
     func topicStates(select: ([String]) -> [String]) throws(ConnectError)
         -> [String: TableCheckLedger.TopicState]
     {

@@ -29,7 +29,8 @@ struct TopicAttachment {
     private(set) var partitions: [(number: Int32, offsets: Range<Offset>)] = []
     /// One sentence for each range of offsets that lies between two segments.
     private(set) var gaps: [String] = []
-    /// The number of partitions that the bucket shows, including the partitions without an intact segment.
+    /// The lowest partition count for the attached topic. It covers every partition that has objects in the bucket,
+    /// even if the partition has no intact segment.
     var partitionCountMin: Int32 = 1
     private let lastEpoch: LeaderEpoch
 

@@ -10,7 +10,8 @@ internal import ToolKit
 struct LocalMirror {
     private static let name: Identifier = "dr"
     private static let timeout = Duration.seconds(20)
-    /// The pause before another attempt. The broker that receives the second command may not know the mirror yet.
+    /// The pause before a failed mirror command is retried. The command that starts the mirror can reach a broker
+    /// that has not yet applied the metadata record that creates the mirror.
     private static let retryBackoff = Duration.milliseconds(100)
 
     private let source: LocalClusterLayout
