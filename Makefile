@@ -62,8 +62,8 @@ TESTED := $(BUILD)/debug/martlet
 SIMULATE := $(BUILD)/release/simulate
 STAGES = python3 Tests/Runner/stages.py
 STAGE_OPTIONS = $(if $(MINUTES),--minutes $(MINUTES)) $(if $(RERUN),--rerun)
-CORE_STAGES := unit core
-EXTENDED_STAGES := counts seeds extended quick
+CORE_STAGES := unit swarm core
+EXTENDED_STAGES := scenarios counts seeds extended quick
 # Builds only what the tests of the given name need, and runs those tests.
 RUN_BY_NAME = python3 Tests/Runner/run_by_name.py --build '$(DEBUG_BUILD)'
 ACTIONLINT := $(BUILD)/actionlint/bin/actionlint
@@ -221,14 +221,14 @@ debug-build: test-packages
 	@$(DEBUG_BUILD) --build-tests
 
 test: export TEST_NAME := $(value ONLY)
-test: core-python $(if $(ONLY),test-packages,executables) ## run the Swift tests and the core process tests; ONLY=name builds and runs only one test, suite or module
+test: core-python $(if $(ONLY),test-packages,executables) ## run the Swift unit tests, six simulator seeds and the core process tests; ONLY=name builds and runs only one test, suite or module
 	@$(if $(ONLY),$(RUN_BY_NAME) "$$TEST_NAME",$(STAGES) $(CORE_STAGES))
 
 test-all: deps executables $(ACTIONLINT) $(BIOME) ## run the linters and all tests; MINUTES=n defers some tests on a slow machine, RERUN=1 reruns a failed test once
 	@$(STAGES) lint $(CORE_STAGES) $(EXTENDED_STAGES) $(STAGE_OPTIONS)
 
-unit: test-packages ## run the Swift tests and the codec check
-	@$(STAGES) unit
+unit: test-packages ## run all Swift tests, including the simulated scenarios, and the codec check
+	@$(STAGES) unit scenarios
 
 coverage: packages ## run the Swift tests in an instrumented build, and print the line coverage of each module
 	@$(SWIFT_BUILD) $(DEBUG_FLAGS) --scratch-path $(BUILD)/coverage --enable-code-coverage --build-tests
@@ -249,7 +249,7 @@ simulate: packages ## simulate clusters for 200 seeds; SEEDS=a-b selects a range
 
 seeds: packages ## simulate the seeds that CI runs, with assertions enabled
 	@$(DEBUG_BUILD) --product simulate
-	@$(STAGES) seeds
+	@$(STAGES) swarm seeds
 
 # Two processes run the same seeds in parallel. Any difference in their output is a determinism bug. A round that the
 # time limit interrupts is not counted.

@@ -17,8 +17,10 @@ import scheduler
 from jobs import SIMULATION_ENVIRONMENT, WIRE_DUMP, Counts, Job, Make, ProcessTests, Seeds, SwiftTests
 from scheduler import duration, say
 
+STAGES = ("lint", "unit", "swarm", "core", "scenarios", "counts", "seeds", "extended", "quick", "interop")
+# The swarm seeds that `make test` plays.
+SWARM_SEEDS = ("1-3", "4-6")
 SEEDS = (
-    "1-6",
     "1-2 --restores",
     "1-2 --wiped",
     "1-9 --health",
@@ -31,7 +33,8 @@ SEEDS = (
 )
 # Further samples of the same kinds of seed. A time budget may defer them.
 DEFERRABLE_SEEDS = ("regressions", "10-17", "3-4 --groups", "3-4 --shares")
-# The Swift tests that simulate whole clusters. They take most of the time of the Swift tests.
+# The Swift tests that simulate whole clusters. They take most of the time of the Swift tests, so they have their own
+# stage, `scenarios`, which `make test` omits.
 SIMULATING_TESTS = r"^(Simulation|StreamsRuntime|ConnectCore|Registry)Tests\."
 QUICK_BINARY = ".build/quick/martlet"
 QUICK_TESTS = [
@@ -64,11 +67,13 @@ def plan(options):
     The process tests mostly wait. The builds, the linters and the simulations use the processor time that remains.
     """
     builds, computations, exclusive = [], [], []
-    if "unit" in options.stages:
+    if {"unit", "scenarios"} & set(options.stages):
         builds.append(build := Make("debug-build", is_streamed="extended" not in options.stages))
+    if "scenarios" in options.stages:
         simulation = SwiftTests("unit-simulation", ["--filter", SIMULATING_TESTS], **SIMULATION_ENVIRONMENT)
         simulation.is_background = True
         computations.append(after(build, simulation))
+    if "unit" in options.stages:
         # Some of the other Swift tests use real sockets and timers.
         exclusive.append(unit := after(build, SwiftTests("unit", ["--skip", SIMULATING_TESTS])))
         command = ["python3", "Tests/Formats/WireMessagesTests/independent_codec.py", "check", WIRE_DUMP]
@@ -79,6 +84,8 @@ def plan(options):
         exclusive.append(after(build, ProcessTests("quick-test", QUICK_BINARY, QUICK_TESTS, workers=1)))
     if "lint" in options.stages:
         builds.insert(0, Make("lint-sources"))
+    if "swarm" in options.stages:
+        computations += map(Seeds, SWARM_SEEDS)
     if "seeds" in options.stages:
         computations += map(Seeds, SEEDS)
         computations += [Seeds(selection, is_deferrable=True) for selection in DEFERRABLE_SEEDS]
@@ -133,9 +140,7 @@ def report(jobs, seconds, skips_fail):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument(
-        "stages", nargs="+", choices=("lint", "unit", "core", "counts", "seeds", "extended", "quick", "interop")
-    )
+    parser.add_argument("stages", nargs="+", choices=STAGES)
     parser.add_argument("--binary", default=".build/debug/martlet", help="the binary that the process tests run")
     parser.add_argument("--minutes", type=float, default=math.inf, help="start no deferrable test after this time")
     parser.add_argument("--rerun", action="store_true", help="rerun a failed process test once, and report it as flaky")
