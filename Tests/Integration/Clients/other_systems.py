@@ -2,9 +2,10 @@
 
 usage: other_systems.py SYSTEM...
 
-SYSTEM is quixstreams, bytewax, rsyslog or syslog-ng. Install the first two with pip, and the other two from the Debian
-packages rsyslog-kafka and syslog-ng-mod-rdkafka. The script prints one line for each system, which
-docs/compatible-systems.md records. The exit status is 0 if every system has delivered every record.
+SYSTEM is quixstreams, bytewax, pathway, rsyslog, syslog-ng or clickhouse. Install the first three with pip, and the
+others from the Debian packages rsyslog-kafka, syslog-ng-mod-rdkafka, clickhouse-server and clickhouse-client. Pathway
+0.33 needs opentelemetry-sdk 1.38. The script prints one line for each system, which docs/compatible-systems.md records.
+The exit status is 0 if every system has delivered every record.
 """
 
 import contextlib
@@ -15,6 +16,7 @@ import socket
 import subprocess
 import sys
 import time
+import urllib.request
 
 from confluent_kafka import Consumer, Producer
 
@@ -48,6 +50,16 @@ op.output("write", copies, KafkaSink(servers, "output"))
 run_main(flow)
 """
 
+PATHWAY = """
+import pathway as pw
+
+settings = {{"bootstrap.servers": "{servers}"}}
+reader = {{**settings, "group.id": "copy", "auto.offset.reset": "earliest"}}
+messages = pw.io.kafka.read(reader, "input", format="raw", autocommit_duration_ms=200)
+pw.io.kafka.write(messages, settings, "output", format="raw", value=messages.data)
+pw.run(monitoring_level=pw.MonitoringLevel.NONE)
+"""
+
 RSYSLOG = """
 module(load="imtcp")
 module(load="omkafka")
@@ -67,10 +79,31 @@ log {{
 }};
 """
 
+CLICKHOUSE = """<yandex>
+  <logger><console>1</console><level>warning</level></logger>
+  <listen_host>127.0.0.1</listen_host><http_port>{port}</http_port>
+  <path>./clickhouse/</path><mark_cache_size>10000000</mark_cache_size>
+  <profiles><default><stream_flush_interval_ms>500</stream_flush_interval_ms></default></profiles>
+  <users><default>
+    <password/><networks><ip>127.0.0.1</ip></networks><profile>default</profile><quota>default</quota>
+  </default></users>
+  <quotas><default/></quotas>
+  <kafka><auto_offset_reset>earliest</auto_offset_reset></kafka>
+</yandex>
+"""
+
+CLICKHOUSE_TABLES = [
+    "CREATE TABLE input (value UInt32) ENGINE = Kafka('{servers}', 'input', 'copy', 'TSV', '\\n')",
+    "CREATE TABLE output (value UInt32) ENGINE = MergeTree ORDER BY value",
+    "CREATE MATERIALIZED VIEW copy TO output AS SELECT value FROM input",
+]
+
 # The text of each system's file, and the command that runs the system with that file.
 SYSTEMS = {
     "quixstreams": (QUIX_STREAMS, [sys.executable, "system"]),
     "bytewax": (BYTEWAX, [sys.executable, "system"]),
+    "pathway": (PATHWAY, [sys.executable, "system"]),
+    "clickhouse": (CLICKHOUSE, ["clickhouse-server", "--config-file={directory}/system"]),
     "rsyslog": (RSYSLOG, ["rsyslogd", "-n", "-iNONE", "-f", "{directory}/system"]),
     "syslog-ng": (
         SYSLOG_NG,
@@ -83,8 +116,9 @@ SYSTEMS = {
 def version_of(name, command):
     if command[0] == sys.executable:
         return importlib.metadata.version(name)
+    program = "clickhouse-client" if name == "clickhouse" else command[0]
     option = "-v" if name == "rsyslog" else "--version"
-    return re.search(r"\d+\.\d+\.\d+", subprocess.check_output([command[0], option], text=True))[0]
+    return re.search(r"\d+\.\d+\.\d+", subprocess.check_output([program, option], text=True))[0]
 
 
 @contextlib.contextmanager
@@ -95,33 +129,66 @@ def topic_input(cluster):
     assert producer.flush(TIMEOUT) == 0
 
 
-@contextlib.contextmanager
-def syslog_input(port):
-    """Yields a function that sends a value as a syslog message."""
+def connect(port):
+    """Returns a connection to a system that is starting."""
     deadline = time.monotonic() + TIMEOUT
     while True:
         try:
-            connection = socket.create_connection(("127.0.0.1", port))
-            break
+            return socket.create_connection(("127.0.0.1", port))
         except ConnectionRefusedError:
             assert time.monotonic() < deadline, "the system did not open its port"
             time.sleep(0.1)
-    with connection:
+
+
+@contextlib.contextmanager
+def syslog_input(port):
+    """Yields a function that sends a value as a syslog message."""
+    with connect(port) as connection:
         yield lambda value: connection.sendall(b"<13>Jan  1 00:00:00 host test: " + value + b"\n")
 
 
-def copy_through_failure(cluster, send):
-    """Sends the records, kills a leader after a third of them, and returns the values that arrive in `output`."""
+@contextlib.contextmanager
+def topic_output(cluster):
+    """Yields a function that returns all values that have arrived in the topic `output`."""
     settings = {"group.id": "check", "auto.offset.reset": "earliest", "log_level": 0}
     consumer, received = Consumer({"bootstrap.servers": cluster.bootstrap, **settings}), []
     consumer.subscribe(["output"])
 
+    def read():
+        received.extend(message.value() for message in consumer.consume(COUNT, 0.2) if not message.error())
+        return received
+
+    with contextlib.closing(consumer):
+        yield read
+
+
+@contextlib.contextmanager
+def table_output(cluster, port):
+    """Creates ClickHouse's tables, and yields a function that returns all values in the table `output`."""
+
+    def query(text):
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}", text.encode(), TIMEOUT) as response:
+            return response.read()
+
+    def read():
+        time.sleep(0.2)
+        return query("SELECT value FROM output").split()
+
+    connect(port).close()
+    for statement in CLICKHOUSE_TABLES:
+        query(statement.format(servers=cluster.bootstrap))
+    yield read
+
+
+def copy_through_failure(send, read, victim):
+    """Sends the records, kills `victim` after a third of them, and returns the values that arrive."""
+
     def receive(count):
         deadline = time.monotonic() + TIMEOUT
-        while len(set(received)) < count and time.monotonic() < deadline:
-            received.extend(message.value() for message in consumer.consume(COUNT, 0.2) if not message.error())
+        while len(set(received := read())) < count and time.monotonic() < deadline:
+            pass
+        return received
 
-    victim = cluster.nodes[cluster.leader("output", 0)]
     for number in range(COUNT):
         send(b"%d" % number)
         time.sleep(0.002)
@@ -129,9 +196,7 @@ def copy_through_failure(cluster, send):
             receive(1)
         elif number == COUNT // 3:
             victim.kill()
-    receive(COUNT)
-    consumer.close()
-    return received
+    return receive(COUNT)
 
 
 def run(name):
@@ -145,8 +210,13 @@ def run(name):
         pathlib.Path(directory, "system").write_text(text.format(servers=cluster.bootstrap, port=port))
         process = subprocess.Popen([word.format(directory=directory) for word in command], cwd=directory)
         try:
-            with topic_input(cluster) if command[0] == sys.executable else syslog_input(port) as send:
-                received = copy_through_failure(cluster, send)
+            # ClickHouse only reads from the cluster, and the syslog servers only write to it.
+            victim = cluster.nodes[cluster.leader("input" if name == "clickhouse" else "output", 0)]
+            with (
+                syslog_input(port) if "syslog" in name else topic_input(cluster) as send,
+                table_output(cluster, port) if name == "clickhouse" else topic_output(cluster) as read,
+            ):
+                received = copy_through_failure(send, read, victim)
         finally:
             process.kill()
             process.wait()
