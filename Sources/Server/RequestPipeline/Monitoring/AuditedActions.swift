@@ -25,7 +25,7 @@ package enum AuditedActions {
     }
 
     private static let table = Dictionary(
-        uniqueKeysWithValues: topics + groups + security + configs + cluster)
+        uniqueKeysWithValues: topics + groups + security + configs + cluster + mirrors)
 
     private static func entry<Request: RequestMessage>(
         _ type: Request.Type, _ describe: @escaping @Sendable (Request) -> [String]
@@ -182,6 +182,10 @@ package enum AuditedActions {
         entry(RemoveRaftVoterRequest.self) { ["remove voter \($0.voterID)"] },
     ]
 
+    private static let mirrors: [(ApiKey, Describe)] = [
+        entry(DescribeClusterRequest.self) { mirrorActions(in: $0) }
+    ]
+
     private static let topicResourceType: Int8 = 2
     private static let loggerResourceType: Int8 = 8
 
@@ -226,16 +230,50 @@ package enum AuditedActions {
         }
     }
 
-    /// Adds the error of a command that undeletes or purges a deleted topic. That error is in a tagged field.
+    /// Returns the action of the command that changes a cluster mirror, if the request has such a command.
+    private static func mirrorActions(in request: DescribeClusterRequest) -> [String] {
+        let command: ClusterMirrorCommand?
+        do throws(DecodeError) {
+            command = try ClusterMirrorCommand(in: request.unknownTaggedFields)
+        } catch {
+            return ["malformed command: \(error)"]
+        }
+        guard let command, !command.isDryRun else { return [] }
+        let verb: String
+        switch ClusterMirrorAction(rawValue: command.actionCode) {
+        case .describe, .verifySwitch, nil: return []
+        case .create: verb = "create"
+        case .alter: verb = "alter"
+        case .delete: verb = "delete"
+        case .start: verb = "start"
+        case .pause: verb = "pause"
+        case .resume: verb = "resume"
+        case .stop: verb = "stop"
+        case .switchOver: verb = "switch"
+        }
+        // The text omits the values of the properties, because they include the credentials for the source.
+        let lists = [
+            ("topics", command.topics), ("excluded topics", command.excludedTopics),
+            ("properties", command.properties.map(\.name)),
+        ]
+        let details = lists.filter { !$1.isEmpty }.map { "; \($0) \($1.joined(separator: ","))" }
+        return ["\(verb) mirror \(command.mirrorName)" + details.joined()]
+    }
+
+    /// Adds the error of a command for a deleted topic or for a cluster mirror. That error is in a tagged field.
     static func collectCommandError(
         of response: some ResponseMessage, into errors: inout ResponseErrors
     ) {
-        guard let response = response as? DeleteTopicsResponse else { return }
         do throws(DecodeError) {
-            guard let result = try DeletedTopicsResult(in: response.unknownTaggedFields) else {
-                return
+            if let response = response as? DeleteTopicsResponse,
+                let result = try DeletedTopicsResult(in: response.unknownTaggedFields)
+            {
+                errors.add(ErrorCode(rawValue: result.code), message: result.message)
+            } else if let response = response as? DescribeClusterResponse,
+                let result = try ClusterMirrorResult(in: response.unknownTaggedFields)
+            {
+                errors.add(ErrorCode(rawValue: result.code), message: result.message)
             }
-            errors.add(ErrorCode(rawValue: result.code), message: result.message)
         } catch {
             errors.add(.unknownServerError, message: "\(error)")
         }
