@@ -23,7 +23,7 @@ SWARM_SEEDS = ("1-3", "4-6")
 SEEDS = (
     "1-2 --restores",
     "1-2 --wiped",
-    "1-9 --health",
+    "1-10 --health",
     "2-4 --balancer",
     "3-6 --registry",
     "1-6 --connect",

@@ -28,6 +28,9 @@ public protocol TLSContext: AnyObject, Sendable {
     /// certificate.
     var expiresAt: Timestamp? { get }
 
+    /// The latest start of validity among the same certificates, or nil without a certificate.
+    var validFrom: Timestamp? { get }
+
     /// Warnings about TLS settings that are unsupported and therefore ignored.
     var warnings: [String] { get }
 

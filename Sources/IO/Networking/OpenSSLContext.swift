@@ -22,6 +22,7 @@ final class OpenSSLContext: TLSContext {
     var loaded: TLSConfigSnapshot { current.withLock { $0 } }
     var subject: String? { loaded.subject }
     var expiresAt: Timestamp? { loaded.expiresAt }
+    var validFrom: Timestamp? { loaded.validFrom }
 
     var warnings: [String] {
         let ignored = loaded.unknownCipherSuites
@@ -65,6 +66,8 @@ final class TLSConfigSnapshot: @unchecked Sendable {
     private(set) var unknownCipherSuites: [String] = []
     /// The earliest expiry in the chain of the local certificate. Written only by `init`.
     private(set) var expiresAt: Timestamp?
+    /// The latest start of validity in the chain of the local certificate. Written only by `init`.
+    private(set) var validFrom: Timestamp?
 
     init(_ settings: TLSSettings) throws(TLSError) {
         let keys = try KeyStoreSource.read(settings.keyStore)
@@ -81,8 +84,11 @@ final class TLSConfigSnapshot: @unchecked Sendable {
         if let keys { try loadKeyStore(keys) }
         try loadTrustStore(trusted)
         try configureProtocolsAndCiphers()
-        let expiry = unsafe ctls_earliest_expiry(context)
-        if expiry >= 0 { expiresAt = Timestamp(expiry * 1_000) }
+        let validity = unsafe ctls_chain_validity(context)
+        if validity.end >= 0 {
+            validFrom = Timestamp(validity.start * 1_000)
+            expiresAt = Timestamp(validity.end * 1_000)
+        }
         if settings.verifiesOwnCertificate, unsafe ctls_verify_own_certificate(context) == 0 {
             if let expiresAt, expiresAt <= SystemClock.wall() {
                 throw TLSError(

@@ -41,6 +41,7 @@ package final class ControlPlane {
     package let forwarder: ForwardingManager
     package let isolationMonitor: IsolationMonitor?
     private let peerProber: PeerProber?
+    private let voterProber: PeerProber?
     private let connectivity: ConnectivityMonitor?
     private let controllerRegistration: ControllerRegistrationManager?
     /// The log directories whose registration file is still being written. `whenPersisted` runs when all of these
@@ -104,7 +105,8 @@ package final class ControlPlane {
             appliedOffset: { publisher.appliedOffset })
         forwarder = ForwardingManager(node: node, channel: channel, barrier: barrier)
         isolationMonitor = IsolationMonitor(node: node, shards: shards) { publisher.image }
-        peerProber = PeerProber(node: node) { publisher.image }
+        peerProber = PeerProber.ofBrokers(node: node) { publisher.image }
+        voterProber = PeerProber.ofVoters(node: node, quorum: quorum)
         connectivity = ConnectivityMonitor(node: node) { publisher.image }
         controllerRegistration = controller.map { _ in
             ControllerRegistrationManager(node: node, channel: channel) { publisher.image }
@@ -138,6 +140,7 @@ package final class ControlPlane {
         stalls.start()
         isolationMonitor?.start()
         peerProber?.start()
+        voterProber?.start()
         connectivity?.start()
     }
 

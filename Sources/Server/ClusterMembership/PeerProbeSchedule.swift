@@ -1,12 +1,13 @@
 internal import Controller
 internal import Model
 
-/// A state machine that decides when a broker probes each of its peers, and whether a peer is reachable.
+/// A state machine that decides when a node probes each of its peers, and whether a peer is reachable.
 ///
 /// The driver calls `tick` once per `tickInterval`. The state machine counts ticks instead of reading the time, so a
 /// pause of this process does not make its peers appear unreachable.
 struct PeerProbeSchedule {
-    /// A broker registration. The results for a broker are discarded when the broker registers again.
+    /// A broker registration or a voter. The results for a broker are discarded when the broker registers again. A
+    /// voter has no epoch.
     struct Peer: Hashable {
         let id: BrokerID
         let epoch: BrokerEpoch
@@ -83,6 +84,12 @@ struct PeerProbeSchedule {
             state.successesNeeded = Self.successesForRecovery
         }
         states[peer] = state
+    }
+
+    /// The peers for which no probe has succeeded within the timeout, sorted by ID. Unlike `results`, this list omits a
+    /// peer after its first successful probe.
+    var failingPeers: [BrokerID] {
+        states.filter { $1.failingTicks ?? 0 >= timeoutTicks }.map(\.key.id).sorted()
     }
 
     /// The current result for each peer.

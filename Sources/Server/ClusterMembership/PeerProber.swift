@@ -1,38 +1,79 @@
 internal import Configuration
 internal import Controller
 internal import Health
+internal import KRaftServer
 internal import Metadata
 internal import Model
 internal import Ports
+internal import Raft
 internal import ServerCore
 internal import Telemetry
 internal import WireMessages
 
-/// The driver of `PeerProbeSchedule`, which checks that this broker can connect to the inter-broker listeners of other
-/// brokers (decision 0150). Confined to the metadata loop.
+/// The driver of `PeerProbeSchedule`. One instance checks that this broker can connect to the inter-broker listeners of
+/// other brokers (decision 0150). Another instance checks that this voter can connect to the controller listeners of
+/// the other voters (decision 0458). Confined to the metadata loop.
 ///
-/// Each probe opens a new connection, authenticates like a replica fetcher, and sends ApiVersions. A probe therefore
-/// also fails if a firewall blocks only new connections.
+/// Each probe opens a new connection, authenticates like any other connection to that listener, and sends ApiVersions.
+/// A probe therefore also fails if a firewall blocks only new connections.
 final class PeerProber {
     private typealias Peer = PeerProbeSchedule.Peer
+    private typealias Target = (peer: Peer, host: String, port: UInt16)
+
+    /// How long the probes of a voter must fail before the health model reports that voter.
+    private static let voterTimeout = Duration.seconds(6)
 
     private let node: Node
     private let loop: any EventLoop
-    private let image: () -> MetadataImage
+    private let listener: UnreachablePeer.Listener
+    /// Returns the nodes from which the schedule chooses the peers.
+    private let candidates: () -> [Target]
     private var schedule: PeerProbeSchedule
-    /// The cause of the latest failed probe of each peer, for the log.
+    /// The candidates as of the last tick.
+    private var targets: [BrokerID: Target] = [:]
+    /// The cause of the latest failed probe of each peer.
     private var failureCauses: [BrokerID: String] = [:]
     /// The results as of the last tick.
     private(set) var results: [BrokerID: PeerReachability] = [:]
 
-    /// Returns nil if the node is not a broker, or if `broker.unreachable.timeout.ms` disables the probes.
-    init?(node: Node, image: @escaping () -> MetadataImage) {
+    private init(
+        node: Node, listener: UnreachablePeer.Listener, timeout: Duration,
+        candidates: @escaping () -> [Target]
+    ) {
+        (self.node, self.listener, self.candidates) = (node, listener, candidates)
+        loop = node.world.metadataLoop
+        schedule = PeerProbeSchedule(timeout: timeout)
+    }
+
+    /// Returns the prober of the other brokers. Returns nil if the node is not a broker, or if
+    /// `broker.unreachable.timeout.ms` disables the probes.
+    static func ofBrokers(node: Node, image: @escaping () -> MetadataImage) -> PeerProber? {
         let timeout = node.configuration.settings.int("broker.unreachable.timeout.ms")
         guard node.configuration.isBroker, timeout >= 0 else { return nil }
-        self.node = node
-        self.image = image
-        loop = node.world.metadataLoop
-        schedule = PeerProbeSchedule(timeout: .milliseconds(timeout))
+        return PeerProber(node: node, listener: .broker, timeout: .milliseconds(timeout)) {
+            let brokers = node.state == .running ? image().allBrokers : []
+            return brokers.filter { $0.isActive && $0.isMartlet }.compactMap { broker -> Target? in
+                broker.endpoint(of: node.configuration.interBrokerListener).map {
+                    (Peer(id: broker.id, epoch: broker.epoch), $0.host, $0.port)
+                }
+            }
+        }
+    }
+
+    /// Returns the prober of the other voters, which is idle while this node is an observer. Returns nil if the node is
+    /// not a controller.
+    static func ofVoters(node: Node, quorum: RaftDriver) -> PeerProber? {
+        guard node.configuration.isController else { return nil }
+        let listeners = node.configuration.controllerListenerNames
+        return PeerProber(node: node, listener: .controller, timeout: voterTimeout) {
+            [weak quorum] in
+            let voters = quorum?.query { $0.isVoter ? $0.voters.voters : [] } ?? []
+            return voters.compactMap { voter -> Target? in
+                VoterSet.address(in: voter.endpoints, listeners: listeners).map {
+                    (Peer(id: voter.key.id, epoch: .none), $0.host, $0.port)
+                }
+            }
+        }
     }
 
     /// Starts the periodic probes.
@@ -44,34 +85,31 @@ final class PeerProber {
     }
 
     private func tick() {
-        let image = image()
-        let brokers = node.state == .running ? image.allBrokers : []
-        let candidates = brokers.filter { $0.isActive && $0.isMartlet && endpoint(of: $0) != nil }
+        let candidates = candidates()
+        targets = Dictionary(candidates.map { ($0.peer.id, $0) }) { $1 }
         let peers = PeerProbeSchedule.peers(
-            of: node.configuration.nodeID,
-            among: candidates.map { Peer(id: $0.id, epoch: $0.epoch) })
+            of: node.configuration.nodeID, among: candidates.map(\.peer))
         for peer in schedule.tick(peers: peers) {
-            if let endpoint = image.broker(peer.id).flatMap(endpoint) { probe(peer, at: endpoint) }
+            if let target = targets[peer.id] { probe(target) }
         }
         let previous = results
         results = schedule.results
         failureCauses = failureCauses.filter { results[$0.key] != nil }
         for peer in peers
         where (results[peer.id] == .unreachable) != (previous[peer.id] == .unreachable) {
-            logChange(of: peer.id, at: image.broker(peer.id).flatMap(endpoint))
+            logChange(of: peer.id)
         }
+        publishFailures()
     }
 
-    private func endpoint(of broker: BrokerRegistration) -> Endpoint? {
-        broker.endpoint(of: node.configuration.interBrokerListener)
-    }
-
-    private func probe(_ peer: Peer, at endpoint: Endpoint) {
+    private func probe(_ target: Target) {
+        let peer = target.peer
+        let security = listener == .broker ? node.interBrokerSecurity : node.controllerSecurity
         let connection = PeerConnection(
-            host: endpoint.host, port: endpoint.port,
-            clientID: "broker-\(node.configuration.nodeID.rawValue)-probe", loop: loop,
-            transport: node.world.transport,
-            security: node.interBrokerSecurity.withExpectedNodeID(peer.id))
+            host: target.host, port: target.port,
+            clientID: "\(listener.rawValue)-\(node.configuration.nodeID.rawValue)-probe",
+            loop: loop,
+            transport: node.world.transport, security: security.withExpectedNodeID(peer.id))
         // The connection's timers keep the connection alive until the request completes.
         connection.send(ApiVersionsRequest(), versions: 0...2, timeout: schedule.probeTimeout) {
             [weak self, weak connection] result in
@@ -79,26 +117,36 @@ final class PeerProber {
             if let connection { loop.atEndOfIteration { connection.close() } }
             switch result {
             case .success:
-                failureCauses[peer.id] = nil
                 schedule.probeEnded(peer, hasSucceeded: true)
+                failureCauses[peer.id] = nil
             case .failure(let error):
                 failureCauses[peer.id] = "\(error)"
                 schedule.probeEnded(peer, hasSucceeded: false)
             }
+            publishFailures()
         }
     }
 
-    private func logChange(of peer: BrokerID, at endpoint: Endpoint?) {
-        guard results[peer] == .unreachable else {
-            return node.log.info("peerReachable", ["broker": peer.rawValue])
+    private func failure(of id: BrokerID) -> UnreachablePeer {
+        UnreachablePeer(
+            id: id, listener: listener, address: targets[id].map { "\($0.host):\($0.port)" } ?? "",
+            cause: failureCauses[id] ?? "the \(listener.rawValue) did not respond")
+    }
+
+    private func publishFailures() {
+        node.health.setUnreachablePeers(schedule.failingPeers.map(failure), at: listener)
+    }
+
+    private func logChange(of id: BrokerID) {
+        let isBroker = listener == .broker
+        var fields: LogFields = isBroker ? ["broker": id.rawValue] : ["voter": id.rawValue]
+        guard results[id] == .unreachable else {
+            return node.log.info(isBroker ? "peerReachable" : "voterReachable", fields)
         }
-        node.log.warn(
-            "peerUnreachable",
-            [
-                "broker": peer.rawValue,
-                "address": endpoint.map { "\($0.host):\($0.port)" } ?? "",
-                "cause": failureCauses[peer] ?? "the broker did not respond",
-                "remedy": Remedy.checkAdvertisedListener,
-            ])
+        let failure = failure(of: id)
+        fields.append("address", failure.address)
+        fields.append("cause", failure.cause)
+        fields.append("remedy", isBroker ? Remedy.checkAdvertisedListener : Remedy.connectVoters)
+        node.log.warn(isBroker ? "peerUnreachable" : "voterUnreachable", fields)
     }
 }

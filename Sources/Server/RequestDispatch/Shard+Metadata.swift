@@ -23,6 +23,7 @@ extension Shard: MetadataListener {
         if delta.changedQuotas || placement.mustReconcile {
             context.hasRequestQuotas = next.hasQuota(.requestPercentage)
         }
+        if delta.changedQuotas { context.node.health.quotasChanged() }
         if !delta.brokers.isEmpty || placement.mustReconcile {
             replicaManager.brokerRegistrationsChanged()
         }

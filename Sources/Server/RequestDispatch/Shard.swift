@@ -82,8 +82,8 @@ package final class Shard {
 
     /// Starts the periodic update of this loop's liveness and gauges.
     package func start() {
+        context.recordLiveness()
         context.loop.scheduleTimer(at: context.loop.now + PartitionGauges.interval) { [self] in
-            context.node.health.dataLoopRan(context.index, at: context.loop.now)
             gauges.count(replicaManager, fetcherManager, fetchSessions)
             replicaManager.checkSlowReplicas()
             coordinatorManager.updateGauges()

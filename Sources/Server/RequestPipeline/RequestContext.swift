@@ -305,7 +305,7 @@ extension RequestContext {
     package func recordOutcome(_ response: some ResponseMessage) {
         var errors = ResponseErrors()
         response.collectErrors(into: &errors)
-        if header.apiKey == .deleteTopics {
+        if header.apiKey == .deleteTopics || header.apiKey == .describeCluster {
             AuditedActions.collectCommandError(of: response, into: &errors)
         }
         recordOutcome(errors: errors)
@@ -315,6 +315,11 @@ extension RequestContext {
     package func recordOutcome(errors: ResponseErrors?) {
         monitor?.requestCompleted(
             monitoredRequest, errors: errors, api: header.apiKey, isFromNode: isFromNode)
+    }
+
+    /// Records that the quota with this name delays the client's next request by `length`.
+    func recordThrottle(of length: Duration, by quota: String) {
+        monitor?.clientThrottled(monitoredRequest, for: length, by: quota)
     }
 
     /// Records that a consumer has received no records of `partition`, although the log continues beyond `offset`.

@@ -25,9 +25,11 @@ extension ShardContext {
             let found = image.quota(
                 limit, user: context.user, clientID: context.header.clientID ?? "")
         else { return .zero }
-        return node.clientQuotas.consume(
+        let throttleTime = node.clientQuotas.consume(
             Double(bytes), of: .init(limit: limit, share: found.share), rate: found.value,
             burstSeconds: quotaWindows.burstSeconds, at: loop.now)
+        if throttleTime > .zero { context.recordThrottle(of: throttleTime, by: limit.rawValue) }
+        return throttleTime
     }
 
     /// The maximum size in bytes of one fetch by this consumer, which is the burst allowance of its quota.

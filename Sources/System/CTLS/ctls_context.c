@@ -278,18 +278,25 @@ int ctls_verify_own_certificate(ctls_context *context) {
     return is_trusted;
 }
 
-static int64_t expiry_of(const X509 *certificate) {
+static int64_t seconds_of(const ASN1_TIME *time) {
     struct tm date;
-    // A date that cannot be parsed fails every handshake, so it counts as expired.
-    if (!ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &date)) return 0;
+    // An end of validity that cannot be parsed fails every handshake, so it counts as expired.
+    if (!ASN1_TIME_to_tm(time, &date)) return 0;
     int64_t seconds = timegm(&date);
     return seconds < 0 ? 0 : seconds;
 }
 
-int64_t ctls_earliest_expiry(ctls_context *context) {
+static void narrow_validity(ctls_validity *validity, const X509 *certificate) {
+    int64_t start = seconds_of(X509_get0_notBefore(certificate)), end = seconds_of(X509_get0_notAfter(certificate));
+    if (start > validity->start) validity->start = start;
+    if (end < validity->end) validity->end = end;
+}
+
+ctls_validity ctls_chain_validity(ctls_context *context) {
     X509 *leaf = SSL_CTX_get0_certificate(context);
-    if (!leaf) return -1;
-    int64_t earliest = expiry_of(leaf);
+    if (!leaf) return (ctls_validity){.start = -1, .end = -1};
+    ctls_validity validity = {.start = 0, .end = INT64_MAX};
+    narrow_validity(&validity, leaf);
     STACK_OF(X509) *presented = NULL;
     SSL_CTX_get0_chain_certs(context, &presented);
     X509_STORE_CTX *check = X509_STORE_CTX_new();
@@ -297,14 +304,11 @@ int64_t ctls_earliest_expiry(ctls_context *context) {
         // The verification builds as much of the chain as it can, even if the chain is expired or not trusted.
         X509_verify_cert(check);
         STACK_OF(X509) *chain = X509_STORE_CTX_get0_chain(check);
-        for (int i = 0; i < sk_X509_num(chain); i++) {
-            int64_t expiry = expiry_of(sk_X509_value(chain, i));
-            if (expiry < earliest) earliest = expiry;
-        }
+        for (int i = 0; i < sk_X509_num(chain); i++) narrow_validity(&validity, sk_X509_value(chain, i));
     }
     X509_STORE_CTX_free(check);
     ERR_clear_error();
-    return earliest;
+    return validity;
 }
 
 int ctls_has_same_subject(const ctls_context *one, const ctls_context *other) {

@@ -1,3 +1,4 @@
+import Health
 import Model
 import TestSupport
 import Testing
@@ -83,6 +84,24 @@ struct LagTests {
             .group("g"), findings: [], observations: [], unavailableEvidence: ["offsets"])
         #expect(explanation.state == .unverified)
         #expect(explanation.summary == "Group g shows no problem, but some evidence is missing.")
+    }
+
+    @Test func `explain does not blame the application while its coordinator cannot write`() {
+        let failure = FailingRequests(
+            partition: TopicPartition("__consumer_offsets", 7), operation: .write,
+            duration: .seconds(20), cause: "the disk is full")
+        for state in ["Stable", "CompletingRebalance"] {
+            var found = evidence(committed: 20...20, end: 50...50, state: state)
+            var coordinator = NodeObservations(id: 1, now: 0)
+            coordinator.failingRequests = [failure]
+            found.snapshot.nodes[1] = .observed(coordinator)
+            let own = ExplanationChecks.groupFindings(found, group: "g")
+            let explanation = Explanation(
+                .group("g"), findings: ExplanationChecks.partitionFindings(found) + own,
+                observations: [], unavailableEvidence: [])
+            #expect(own.map(\.isAttributedToCluster) == [true])
+            #expect(explanation.summary.hasSuffix("keep failing on broker 1."))
+        }
     }
 
     @Test func `explain omits a failed broker that hosts no examined replica`() {

@@ -45,6 +45,7 @@ extension ClusterObservations {
         addBroker(number)
         brokers.removeLast()
         self[node: number].isBroker = false
+        self[node: number].isController = true
     }
 
     mutating func setISR(_ numbers: Int32...) {

@@ -44,6 +44,10 @@ struct HealthReportTests {
             ("a voter has a new disk", [0, 1, 2]), ("a voter does not catch up", [0, 1, 2]),
             ("one of five voters is absent", [1, 1, 2]), ("four voters", [1, 1, 2]),
             ("a dead follower that is not fenced yet", [0, 0, 1]), ("no spare replica", [1, 0, 2]),
+            ("two followers cannot reach each other", [0, 1, 2]),
+            ("one of five voters cannot reach two followers", [1, 1, 2]),
+            ("two pairs of five voters are separated", [0, 1, 2]),
+            ("the probes of a node have failed before its restart", [1, 1, 2]),
             ("no eligible replica", [1, 0, 0]), ("no quorum leader", [nil, nil, nil]),
         ]
         for (name, expected) in rows {
@@ -144,6 +148,14 @@ struct RemedyTests {
             ("no quorum leader", "recover-quorum", "certificate"),
             ("expired certificates have stopped the quorum", "renew", "recover-quorum"),
             ("the controllers' certificates have stopped the quorum", "renew", "recover-quorum"),
+            ("a dedicated controller is stalled", "node 4 is running", "start or resume"),
+            ("a stalled controller has stopped the quorum", "node 4 is running", "recover-quorum"),
+            ("the network separates all running voters", "firewall", "recover-quorum"),
+            ("the probes of the voters that are down fail", "recover-quorum", "firewall"),
+            (
+                "a broker without the controller role is stalled while the quorum is lost",
+                "recover-quorum", "node 1 is running"
+            ),
             ("a controller has few inodes", "enlarge the file system", "retention"),
             ("file descriptors are exhausted", "open file limit", "max.connections"),
             ("clients find no coordinator", "AddPartitionsToTxn", "DATA LOSS"),

@@ -66,6 +66,18 @@ struct RequestFailureTrackerTests {
         #expect(durations == [nil, nil, 0, 1, 2, nil])
     }
 
+    @Test func `a long throttle is reported until it ends or a quota changes`() {
+        var tracker = RequestFailureTracker()
+        tracker.recordThrottle(of: .seconds(29), cause: "short", at: time(0))
+        #expect(tracker.failingServices(at: time(0)).isEmpty)
+        tracker.recordThrottle(of: .seconds(100), cause: "long", at: time(0))
+        tracker.recordThrottle(of: .seconds(30), cause: "earlier end", at: time(1))
+        let causes = [99, 100].map { tracker.failingServices(at: time($0)).map(\.cause) }
+        #expect(causes == [["long"], []])
+        tracker.quotasChanged()
+        #expect(tracker.failingServices(at: time(2)).isEmpty)
+    }
+
     @Test
     func `two failovers are separate streaks, but slowly repeated connections are one streak`() {
         var tracker = RequestFailureTracker()

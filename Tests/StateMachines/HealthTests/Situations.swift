@@ -7,7 +7,7 @@ import TextFormats
 extension Situation {
     static let all = [
         brokers, quorums, controllers, disks, partitions, clients, settings, records, remote,
-        mirrors,
+        mirrors, links, stalls,
     ].flatMap { $0 }
 
     static func named(_ name: String) -> Situation {
@@ -74,6 +74,20 @@ extension Situation {
         ) {
             $0.expireCertificate(inHours: 0)
             $0.quorum = .noLeader
+        },
+        Situation("a certificate that is valid from tomorrow", "error certificate-expiry") {
+            let (start, end) = ($0.now + .hours(24), $0.now + .hours(1_000))
+            $0[node: 1].certificates = [.init(listener: "SSL", expiresAt: end, validFrom: start)]
+        },
+        Situation("a certificate that has just become valid", "") {
+            let (start, end) = ($0.now, $0.now + .hours(1_000))
+            $0[node: 1].certificates = [.init(listener: "SSL", expiresAt: end, validFrom: start)]
+        },
+        Situation("the configs of a broker cannot be read", "warning broker-unknown") {
+            $0.brokers[1].replicaSettingsFailure = "denied"
+        },
+        Situation("the configs of a topic cannot be read", "note topics-unknown") {
+            $0.partition.minInSync = nil
         },
         Situation("a broker was not queried", "warning broker-unknown") {
             $0.nodes[BrokerID(2)] = nil
@@ -168,6 +182,9 @@ extension Situation {
         Situation("clients find no coordinator", "error coordinator-failing") {
             $0.fail(.coordinator, seconds: 10)
         },
+        Situation("a quota blocks a client", "warning client-throttled") {
+            $0.fail(.quota, seconds: 30)
+        },
         Situation("a transaction hangs", "error hanging-transaction") {
             let transaction = HangingTransaction(
                 partition: $0.partition.name, startOffset: Offset(7), duration: .hours(1))
@@ -255,7 +272,9 @@ extension Situation {
 
     private static let settings: [Situation] = [
         Situation("topics cannot be created", "error replication-factor") {
-            $0.brokers[0].replicaSettings = ["default.replication.factor": 4]
+            $0[node: 1].replicaSettings = ["default.replication.factor": 4]
+            $0.brokers[0].replicaSettings =
+                NodeObservations($0[node: 1].json)?.replicaSettings ?? [:]
         },
         Situation("transactions cannot be used", "note replication-factor") {
             $0.brokers[0].replicaSettings = ["transaction.state.log.replication.factor": 4]

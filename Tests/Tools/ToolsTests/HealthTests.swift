@@ -267,6 +267,21 @@ struct StatusReportTests {
         #expect(lost.lines.contains(summary))
     }
 
+    @Test func `martlet status lists a partition as under min ISR only if the findings do`() {
+        let rows: [(isr: [BrokerID], state: StatusReport.Partition.State)] = [
+            ([1], .underMinISR), ([1, 2], .underReplicated),
+        ]
+        for (isr, state) in rows {
+            let status = report {
+                $0.topics = [DoctorTests.topic(isr: isr)]
+                $0.reachability[2] = .down(reason: "refused")
+            }
+            let isReported = status.health.findings.contains { $0.isOf(.belowMinISR) }
+            #expect(status.partitions.map(\.state) == [state])
+            #expect(isReported == (state == .underMinISR))
+        }
+    }
+
     @Test func `martlet status counts a dead voter as inactive even if it fetched recently`() {
         let killed = report { $0.reachability[2] = .down(reason: "refused") }
         #expect(killed.lines[1] == "Quorum: leader 1, epoch 3, 2 of 3 voters active")

@@ -76,7 +76,8 @@ final class EvidenceCollector: Sendable {
         _ topics: [TopicDescription], group: (id: Identifier, sample: GroupSample)?,
         for observation: Duration
     ) async throws(ClientError) -> ExplanationEvidence {
-        let (snapshot, throttled) = try await snapshot(of: topics)
+        let (snapshot, throttled) = try await snapshot(
+            of: topics, coordinator: group?.sample.coordinator)
         var first = await sampleOffsetProgress(snapshot)
         first.group = group?.sample
         var evidence = ExplanationEvidence(
@@ -106,8 +107,10 @@ final class EvidenceCollector: Sendable {
 
     // MARK: Brokers and topics
 
-    /// Returns a cluster snapshot that contains only `topics`, and the details of the brokers that host their replicas.
-    private func snapshot(of topics: [TopicDescription]) async throws(ClientError)
+    /// Returns a cluster snapshot that contains only `topics`, and the details of the brokers that host their replicas
+    /// and of a group's coordinator.
+    private func snapshot(of topics: [TopicDescription], coordinator: BrokerID?)
+        async throws(ClientError)
         -> (ClusterSnapshot, throttled: Set<Identifier>)
     {
         let outcome = await probe.probeUntilConfirmed()
@@ -118,8 +121,9 @@ final class EvidenceCollector: Sendable {
         case .rejected(let error): throw error
         case .unreachable(let failures): throw failures.first?.error ?? .closed
         }
-        await inspector.addBrokers(
-            Set(topics.flatMap(\.partitions).flatMap(\.replicas)), to: &snapshot)
+        var brokers = Set(topics.flatMap(\.partitions).flatMap(\.replicas))
+        if let coordinator { brokers.insert(coordinator) }
+        await inspector.addBrokers(brokers, to: &snapshot)
         let configs = await fetchEachOrRecordMissing("The topic's settings", topics.map(\.name)) {
             [admin] name in
             let entries = try await admin.describeConfigs([ConfigResource(.topic, name)]).flatMap(

@@ -61,7 +61,10 @@ public struct Explanation: Sendable {
         if state == .unverified {
             return "\(subject) shows no problem, but some evidence is missing."
         }
-        let cause = findings.first { $0.severity > .note && Self.state(of: $0) == state }
+        let first = findings.first { $0.severity > .note && Self.state(of: $0) == state }
+        // If an error of the cluster can explain an application's lack of progress, that error is the cause.
+        let cause =
+            first?.isAttributedToCluster == true ? findings.first { $0.severity == .error } : first
         return "\(subject) is \(state.rawValue)." + (cause.map { " " + $0.problem } ?? "")
     }
 

@@ -6,7 +6,28 @@ extension ExplanationChecks {
     /// How long a rebalance counts as recent (`age`), and how many recent rebalances cause a warning (`limit`).
     private static let recentRebalances = (age: Duration.minutes(10), limit: 5)
 
+    /// The checks whose remedies assume that the application is at fault.
+    private static let applicationChecks: [ProgressCheck] = [
+        .rebalancing, .frequentRebalances, .noMembers, .groupLag, .slowMember,
+    ]
+
+    /// Returns the findings about a group's progress. While an error of the cluster affects the group, the findings do
+    /// not advise changing or restarting the application.
     static func groupFindings(_ evidence: ExplanationEvidence, group id: Identifier)
+        -> [HealthFinding]
+    {
+        let findings = progressFindings(evidence, group: id)
+        guard clusterFindings(evidence).contains(where: { $0.severity == .error }) else {
+            return findings
+        }
+        return findings.map { finding in
+            let blamesApplication = applicationChecks.contains { $0.rawValue == finding.check }
+            return blamesApplication && finding.severity > .note
+                ? finding.attributedToCluster() : finding
+        }
+    }
+
+    private static func progressFindings(_ evidence: ExplanationEvidence, group id: Identifier)
         -> [HealthFinding]
     {
         guard let group = evidence.last.group else { return [] }

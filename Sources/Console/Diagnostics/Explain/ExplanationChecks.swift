@@ -11,15 +11,26 @@ enum ExplanationChecks {
 
     /// Returns the findings about the examined partitions, with causes before their consequences.
     static func partitionFindings(_ evidence: ExplanationEvidence) -> [HealthFinding] {
-        let examined = Set(evidence.partitions.map(\.id))
-        let hosts = Set(evidence.partitions.flatMap(\.state.replicas))
-        let general = HealthReport(evidence.snapshot.observations).findings.compactMap {
-            $0.narrowed(to: examined, on: hosts)
-        }
+        let general = clusterFindings(evidence)
         // Put the findings about the followers' progress before the less specific warnings about their partitions.
         let lag = general.firstIndex { $0.severity < .error && $0.broker == nil } ?? general.count
         return general[..<lag] + laggingFollowerFindings(evidence) + general[lag...]
             + openTransactionFindings(evidence)
+    }
+
+    /// Returns the findings of the health model that can affect the examined partitions or the writes of the group's
+    /// coordinator.
+    static func clusterFindings(_ evidence: ExplanationEvidence) -> [HealthFinding] {
+        let observed = evidence.snapshot.observations
+        var examined = Set(evidence.partitions.map(\.id))
+        let hosts = Set(evidence.partitions.flatMap(\.state.replicas))
+        if let coordinator = evidence.last.group?.coordinator {
+            // Any partition of __consumer_offsets on the coordinator may be the partition that stores the group.
+            let failing = observed.observedNodes.filter { $0.id == coordinator }
+                .flatMap(\.failingRequests).map(\.partition)
+            examined.formUnion(failing.filter { $0.topic == "__consumer_offsets" })
+        }
+        return HealthReport(observed).findings.compactMap { $0.narrowed(to: examined, on: hosts) }
     }
 
     /// Reports the progress of running replicas that are not in the ISR, including the replicas that a reassignment

@@ -69,7 +69,7 @@ package struct ClusterInspector: Sendable {
         var reachability: Reachability
         var node: NodeResponse?
         var view: ServerResponses?
-        var replicaSettings: [String: Int]?
+        var replicaSettings: Result<[String: Int], ClientError>?
     }
 
     /// Adds the observations and the settings of these brokers.
@@ -106,7 +106,10 @@ package struct ClusterInspector: Sendable {
         guard details.reachability == .reachable else { return details }
         let result = await request(to: node.address) { admin throws(ClientError) in
             let observed = try await admin.observeNode(node.id)
-            let settings = await Self.replicaSettings(of: node.id, admin)
+            let settings =
+                observed.isKafka
+                ? await Self.replicaSettings(of: node.id, admin)
+                : .success(observed.replicaSettings)
             return (observed, settings)
         }
         switch result {
@@ -163,19 +166,20 @@ package struct ClusterInspector: Sendable {
         }
     }
 
-    /// Returns the broker's configs whose value is a number of replicas. The result omits a config that the broker
-    /// lacks or that the user may not read, and is empty if the request fails.
-    private static func replicaSettings(of broker: BrokerID, _ admin: Admin) async -> [String: Int]
+    /// Returns an Apache Kafka broker's configs whose value is a number of replicas. The result omits a config that the
+    /// broker's version lacks.
+    private static func replicaSettings(of broker: BrokerID, _ admin: Admin) async
+        -> Result<[String: Int], ClientError>
     {
-        let described = await Result { () async throws(ClientError) in
-            try await admin.describeConfigs([ConfigResource(.broker, Identifier(node: broker))])
+        await Result { () async throws(ClientError) in
+            let resource = ConfigResource(.broker, Identifier(node: broker))
+            var settings: [String: Int] = [:]
+            for entry in try await admin.describeConfigs([resource]).flatMap(\.entries)
+            where BrokerObservation.replicaSettingNames.contains(entry.name) {
+                settings[entry.name] = entry.value.flatMap { Int($0) }
+            }
+            return settings
         }
-        var settings: [String: Int] = [:]
-        for entry in (described.value ?? []).flatMap(\.entries)
-        where BrokerObservation.replicaSettingNames.contains(entry.name) {
-            settings[entry.name] = entry.value.flatMap { Int($0) }
-        }
-        return settings
     }
 
     // MARK: Controllers

@@ -118,7 +118,7 @@ extension ClusterProbe {
         case .success(let described):
             let entry = described.first?.entries.first { $0.name == key }
             guard let factor = entry?.value.flatMap({ Int($0) }) else { return }
-            snapshot.replicaSettings = [node.id: [key: factor]]
+            snapshot.replicaSettings = [node.id: .success([key: factor])]
         case .failure(.rejected): deniedTopics.insert(WatchedTopics.offsetsTopic)
         case .failure(let error): snapshot.topicsFailure = error
         }

@@ -52,7 +52,11 @@ extension ClusterSnapshot {
         (broker.rack, broker.duplicateAddress) = (node.rack, node.duplicateAddress)
         broker.reachability = reachability[node.id] ?? fencedReachability[node.id] ?? .notProbed
         broker.isIsolated = isolatedBrokers.contains(node.id)
-        broker.replicaSettings = replicaSettings[node.id] ?? [:]
+        switch replicaSettings[node.id] {
+        case .success(let settings)?: broker.replicaSettings = settings
+        case .failure(let error)?: broker.replicaSettingsFailure = error.description
+        case nil: break
+        }
         if let report = healthReport(of: node.id) {
             broker.problem = report.problem
             broker.staleMetadataAge = report.isMetadataStale ? report.metadataAge : nil

@@ -45,7 +45,7 @@ package struct ClusterSnapshot: Sendable {
     /// The responses to the requests for each node's observations of itself.
     package var nodes: [BrokerID: NodeResponse] = [:]
     /// For each broker, the configs whose value is a replica count, such as a replication factor.
-    var replicaSettings: [BrokerID: [String: Int]] = [:]
+    var replicaSettings: [BrokerID: Result<[String: Int], ClientError>] = [:]
     /// The largest record timestamp of each partition, if its leader returned the timestamp.
     package var maxTimestamps: [(partition: TopicPartition, time: Timestamp)] = []
     /// The local wall-clock time at which the quorum and the record timestamps were queried.

@@ -75,9 +75,7 @@ extension ClusterObservations {
                 broker.problem = node.health.servingProblem(at: now)
                 broker.isIsolated =
                     node.state == .running && !view.hasCurrentMetadata && !quorum.isLost
-                for name in BrokerObservation.replicaSettingNames where includesMetadata {
-                    broker.replicaSettings[name] = node.configuration.settings.int(name)
-                }
+                if includesMetadata { broker.replicaSettings = own.replicaSettings }
             }
             brokers.append(broker)
         }

@@ -39,15 +39,27 @@ extension DescribeLogDirsHandler {
 }
 
 extension Shard {
+    /// How long a request waits for a scan of the set-aside entries. The scans run once a second.
+    private static let scanWaitMax = Duration.milliseconds(1_500)
+
     /// Measures the disks, and calls `done` on this shard's loop with the node's observations as a tagged field.
     func observeNode(
         with shards: [ShardObservations], then done: @escaping (RawTaggedField) -> Void
     ) {
         let (node, loop, storage) = (context.node, context.loop, replicaManager.storage)
-        DiskUsageMonitor.refresh(storage.directories, of: node, on: loop) {
+        let deadline = loop.now + Self.scanWaitMax
+        func respondAfterScans() {
+            // A serving broker may have lost records that only the pending scan will report.
+            if node.configuration.isBroker, node.state == .running,
+                node.setAside.pendingScanCount > 0, loop.now < deadline
+            {
+                loop.scheduleTimer(at: loop.now + .milliseconds(50), respondAfterScans)
+                return
+            }
             let text = NodeObservations(of: node, storage, shards, on: loop).json.text()
             done(RawTaggedField(tag: NodeObservations.tag, data: SharedBytes(utf8: text)))
         }
+        DiskUsageMonitor.refresh(storage.directories, of: node, on: loop, then: respondAfterScans)
     }
 }
 
@@ -56,6 +68,8 @@ package struct ShardObservations: Sendable {
     let logBytes: Int64
     let tieredPartitions: [TieredPartitionStatus]
     let mirrors: [MirrorObservation]
+    /// The current values, including dynamic configs. They are the same on every loop.
+    let replicaSettings: [String: Int]
 
     package init(of shard: Shard) {
         let partitions = shard.context.isClosed ? [] : Array(shard.replicaManager.partitions.values)
@@ -66,6 +80,11 @@ package struct ShardObservations: Sendable {
         let statuses = mayBeTiered ? DescribeLogDirsHandler.remoteLogs(of: [], in: shard) : []
         tieredPartitions = statuses.compactMap { TieredPartitionStatus($0) }
         mirrors = shard.mirrorManager.observations
+        let settings = shard.context.brokerSettings
+        replicaSettings = Dictionary(
+            uniqueKeysWithValues: BrokerObservation.replicaSettingNames.map {
+                ($0, settings.int($0))
+            })
     }
 }
 
@@ -76,7 +95,10 @@ extension NodeObservations {
         on loop: any EventLoop
     ) {
         self.init(id: node.configuration.nodeID, now: loop.wallTime)
-        isBroker = node.configuration.isBroker
+        (isBroker, isController) = (node.configuration.isBroker, node.configuration.isController)
+        (uptime, stall) = (node.health.uptime(at: loop.now), node.health.stall(at: loop.now))
+        unreachablePeers = node.health.unreachablePeers
+        if isBroker { replicaSettings = shards.first?.replicaSettings ?? [:] }
         directories = node.configuration.directories.sorted().map { path in
             let handle = storage.directories.first { $0.path == path }
             var directory = node.health.directory(at: path, now: loop.now)
@@ -88,7 +110,8 @@ extension NodeObservations {
         }
         let security = node.security
         certificates = node.boundConfiguration.securityProtocols.keys.sorted().compactMap { name in
-            security.tls(of: name)?.expiresAt.map { Certificate(listener: name, expiresAt: $0) }
+            guard let tls = security.tls(of: name), let expiry = tls.expiresAt else { return nil }
+            return Certificate(listener: name, expiresAt: expiry, validFrom: tls.validFrom)
         }
         advertisedAddressFailure = node.health.advertisedAddressFailure
         logBytes = shards.reduce(0) { $0 + $1.logBytes }

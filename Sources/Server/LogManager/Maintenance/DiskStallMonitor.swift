@@ -55,6 +55,7 @@ package final class DiskStallMonitor {
 
     /// Starts the periodic check.
     package func start() {
+        node.health.metadataLoopRan(at: loop.now)
         loop.scheduleTimer(at: loop.now + Self.interval) { [weak self] in
             self?.check()
             self?.start()
@@ -62,7 +63,6 @@ package final class DiskStallMonitor {
     }
 
     private func check() {
-        node.health.metadataLoopRan(at: loop.now)
         for index in directories.indices { update(&directories[index]) }
         let stalled = directories.filter { $0.stalledSince != nil }
         gauge.set(Int64(stalled.count))

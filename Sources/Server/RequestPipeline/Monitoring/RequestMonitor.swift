@@ -9,7 +9,8 @@ internal import Telemetry
 internal import Wire
 
 /// The observer of the responses that one shard sends to its clients. It logs recurring request failures, reports
-/// unavailable coordinators to the health model, and writes the audit log. Any event loop may call its methods.
+/// unavailable coordinators and blocked clients to the health model, and writes the audit log. Any event loop may call
+/// its methods.
 package final class RequestMonitor: Sendable {
     /// The properties of a request that the monitor logs.
     struct Request {
@@ -100,6 +101,30 @@ package final class RequestMonitor: Sendable {
         record(key, of: request, durationMin: Self.waitDurationMin, event: "consumerBlocked") {
             cause
         }
+    }
+
+    /// Records that the quota with this name delays a client's next request by `length`. The monitor logs a throttle
+    /// that blocks the client at once, and shorter throttles if they keep recurring.
+    func clientThrottled(_ request: Request, for length: Duration, by quota: String) {
+        let (api, event) = (request.header.apiKey, "clientThrottled")
+        func cause() -> String {
+            "The quota \(quota) delays the client of \(request.principal) by \(length.rounded)."
+        }
+        guard length >= RequestFailureTracker.blockingThrottleTime else {
+            let key = RepeatedFailureDetector.Key(api: api, error: .none, resource: "")
+            return record(
+                key, of: request, durationMin: Self.waitDurationMin, event: event, cause: cause)
+        }
+        // The finding omits the user and the client ID, because describing quotas needs another permission.
+        health.withRequestFailures {
+            $0.recordThrottle(of: length, cause: "the client has exceeded \(quota)", at: loop.clock)
+        }
+        log.write(
+            .warn, event, peer: quota,
+            [
+                "request": api, "client": request.header.clientID ?? "", "peer": request.peer,
+                "cause": cause(), "remedy": Remedy.raiseQuota,
+            ])
     }
 
     private func record(

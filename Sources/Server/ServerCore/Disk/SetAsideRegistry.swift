@@ -61,6 +61,11 @@ public final class SetAsideRegistry: Sendable {
         scannedChanges.withLock { $0[directory] = changeCount }
     }
 
+    /// The number of log directories whose entries may be incomplete, because a scan is pending.
+    public var pendingScanCount: Int {
+        scannedChanges.withLock { $0.values.count { $0 < changeCount } }
+    }
+
     /// Records that a log lacks offsets which the checkpoint files list as synced or committed.
     public func recordMissing(_ offsets: Range<Offset>, of partition: TopicPartition) {
         missingOffsets.withLock { $0[partition] = offsets }
@@ -111,7 +116,7 @@ public final class SetAsideRegistry: Sendable {
     /// of log directories whose entries may be incomplete, because a scan is pending.
     public var summary: String {
         // Count the pending scans first. Otherwise a concurrent scan could make an incomplete list look complete.
-        let pendingScans = scannedChanges.withLock { $0.values.count { $0 < changeCount } }
+        let pendingScans = pendingScanCount
         var lines = SetAsideImpact.allCases.compactMap { impact -> String? in
             let found = entries(with: impact)
             guard !found.isEmpty else { return nil }

@@ -123,7 +123,9 @@ public final class Node: Sendable {
         denials =
             configuration.settings.hasAuthorizer
             ? DenialLog(logging, on: world.dataLoops.first ?? world.metadataLoop) : nil
-        health = NodeHealth(dataLoopCount: world.dataLoops.count)
+        health = NodeHealth(
+            dataLoopCount: world.dataLoops.count, metadataDirectory: configuration.metadataDirectory
+        )
         slowReplicas = SlowReplicaMonitor(
             thresholdMs: configuration.settings.int("replica.slow.threshold.ms"), log: log,
             metrics: metrics)

@@ -30,11 +30,15 @@ public final class NodeHealth: Sendable {
         var heartbeat = HeartbeatState()
         var isQuorumUnavailable = false
         var stalledDirectories: [String] = []
+        var startedAt: Instant?
         var metadataLoopRan: Instant?
         var dataLoopsRan: [Instant?]
         var unusableLogs: [Int: [String]] = [:]
         var ownAddressFailure: String?
         var hasServedClient = false
+        var unreachablePeers: [UnreachablePeer.Listener: [UnreachablePeer]] = [:]
+        /// The time at which a data loop first found another loop blocked, and whether it has logged that finding.
+        var blockage: (since: Instant, isLogged: Bool)?
     }
 
     private struct DiskUsage {
@@ -45,12 +49,17 @@ public final class NodeHealth: Sendable {
     /// The maximum number of unusable logs that `servingProblem` names.
     private static let unusableLogExamplesMax = 3
 
+    /// How long a loop must still appear blocked before the blockage is logged.
+    private static let blockageConfirmation = Duration.seconds(2)
+
+    private let metadataDirectory: String
     private let state: Mutex<State>
     private let disks = Mutex<[String: DiskUsage]>([:])
     private let requestFailures = Mutex(RequestFailureTracker())
     private let openTransactions = Mutex(HangingTransactionDetector())
 
-    init(dataLoopCount: Int) {
+    init(dataLoopCount: Int, metadataDirectory: String) {
+        self.metadataDirectory = metadataDirectory
         state = Mutex(State(dataLoopsRan: Array(repeating: nil, count: dataLoopCount)))
     }
 
@@ -81,20 +90,41 @@ public final class NodeHealth: Sendable {
     /// The descriptions of the unusable logs of all data loops, sorted by partition name.
     var unusableLogs: [String] { state.withLock { $0.unusableLogs.values.flatMap { $0 } }.sorted() }
 
-    /// Records that the metadata loop is responsive. That loop calls this method once a second.
-    public func metadataLoopRan(at now: Instant) { state.withLock { $0.metadataLoopRan = now } }
+    /// Records that the metadata loop is responsive. That loop calls this method at its start and once a second.
+    public func metadataLoopRan(at now: Instant) {
+        state.withLock { state in
+            state.startedAt = state.startedAt ?? now
+            state.metadataLoopRan = now
+        }
+    }
 
-    /// Records that a data loop is responsive. Each data loop calls this method once a second.
+    /// Records that a data loop is responsive. Each data loop calls this method at its start and once a second.
     public func dataLoopRan(_ index: Int, at now: Instant) {
         state.withLock { $0.dataLoopsRan[index] = now }
     }
 
     /// Returns why the node cannot serve at the moment, or nil.
-    public func readinessProblem(at now: Instant) -> String? {
+    public func readinessProblem(at now: Instant) -> String? { stall(at: now) ?? clusterProblem }
+
+    /// Returns the stalled disk or the blocked event loop that keeps the node from working, or nil.
+    package func stall(at now: Instant) -> String? {
         guard let path = stalledDirectories.first else {
-            return blockedLoop(longerThan: Self.readyLoopDelayMax, at: now) ?? clusterProblem
+            return blockedLoop(longerThan: Self.readyLoopDelayMax, at: now)
         }
         return "the disk of \(path) is stalled: a sync exceeds log.flush.stall.ms"
+    }
+
+    /// Returns the description of a blocked event loop once per blockage, so that another loop can log it. Each data
+    /// loop calls this method once a second.
+    package func unloggedBlockedLoop(at now: Instant) -> String? {
+        let description = blockedLoop(longerThan: Self.readyLoopDelayMax, at: now)
+        return state.withLock { state in
+            let blockage = state.blockage ?? (since: now, isLogged: false)
+            // After a pause of the whole process, the other loops appear blocked until they have run again.
+            let isDue = !blockage.isLogged && now - blockage.since >= Self.blockageConfirmation
+            state.blockage = description.map { _ in (blockage.since, blockage.isLogged || isDue) }
+            return isDue ? description : nil
+        }
     }
 
     /// Returns why the node cannot serve all or some of its partitions at the moment, or nil.
@@ -126,15 +156,45 @@ public final class NodeHealth: Sendable {
     }
 
     private func blockedLoop(longerThan limit: Duration, at now: Instant) -> String? {
-        let runs = state.withLock { $0.dataLoopsRan + [$0.metadataLoopRan] }
-        guard let oldest = runs.compactMap({ $0 }).min(), now - oldest > limit else { return nil }
-        return "an event loop has been blocked for \((now - oldest).components.seconds) s"
+        let (metadataDelay, dataDelay) = state.withLock { state in
+            var oldest = now
+            for case let run? in state.dataLoopsRan where run < oldest { oldest = run }
+            return (now - (state.metadataLoopRan ?? now), now - oldest)
+        }
+        guard max(metadataDelay, dataDelay) > limit else { return nil }
+        // The loops write to the logs themselves, so a frozen file system blocks a loop instead of a sync.
+        return metadataDelay > limit
+            ? "the event loop that writes to \(metadataDirectory) has been blocked for "
+                + "\(metadataDelay.components.seconds) s, usually because that disk is stalled"
+            : "an event loop that writes to the log directories has been blocked for \(dataDelay.components.seconds) s"
     }
 }
 
 // MARK: - Observations for the health model
 
 extension NodeHealth {
+    /// Returns the time since the node has started its metadata loop.
+    package func uptime(at now: Instant) -> Duration {
+        state.withLock { max(now - ($0.startedAt ?? now), .zero) }
+    }
+
+    /// The nodes to which this node's probes keep failing.
+    package var unreachablePeers: [UnreachablePeer] {
+        state.withLock { state in
+            UnreachablePeer.Listener.allCases.flatMap { state.unreachablePeers[$0] ?? [] }
+        }
+    }
+
+    /// Replaces the results of the probes of one kind of listener.
+    package func setUnreachablePeers(
+        _ peers: [UnreachablePeer], at listener: UnreachablePeer.Listener
+    ) {
+        state.withLock { $0.unreachablePeers[listener] = peers }
+    }
+
+    /// Discards the recorded throttle of a client, because the quotas have changed.
+    package func quotasChanged() { requestFailures.withLock { $0.quotasChanged() } }
+
     /// True if a client has sent a request that clients send only to an advertised address.
     package var hasServedClient: Bool { state.withLock { $0.hasServedClient } }
 

@@ -2,11 +2,19 @@ internal import Configuration
 internal import Metadata
 internal import Model
 internal import Ports
+internal import Telemetry
 public import WireMessages
 
 extension ShardContext {
     /// The lowest age at which metadata counts as stale. A controller failover takes less time.
     private static let staleMetadataAgeMin = Duration.seconds(5)
+
+    /// Records that this loop is responsive, and logs another loop that is blocked and therefore cannot log.
+    package func recordLiveness() {
+        node.health.dataLoopRan(index, at: loop.now)
+        guard let cause = node.health.unloggedBlockedLoop(at: loop.now) else { return }
+        node.log.error("eventLoopBlocked", ["cause": cause])
+    }
 
     /// This node's report of its own health, for the DescribeCluster response.
     public var healthReport: BrokerHealthReport {

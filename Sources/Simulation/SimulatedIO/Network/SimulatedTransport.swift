@@ -57,6 +57,7 @@ public final class SimulatedTransport: Transport, @unchecked Sendable {
     private final class SimulatedTLSContext: TLSContext {
         var subject: String? { nil }
         var expiresAt: Timestamp? { nil }
+        var validFrom: Timestamp? { nil }
 
         func reload(
             _ settings: TLSSettings, validateOnly: Bool,

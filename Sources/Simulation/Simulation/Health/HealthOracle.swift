@@ -154,14 +154,19 @@ final class HealthOracle {
     private var isQuorumFragile: Bool {
         guard let leader = cluster.controller else { return false }
         let (voters, network) = (voters, cluster.network)
-        let working = voters.count { node in
-            guard let node, node.isRunning, !node.isPaused, !node.disk.isHanging else {
-                return false
-            }
-            return !network.isCut(from: node.host, to: leader.host)
-                && !network.isCut(from: leader.host, to: node.host)
+        func areConnected(_ one: SimulatedNode, _ other: SimulatedNode) -> Bool {
+            !network.isCut(from: one.host, to: other.host)
+                && !network.isCut(from: other.host, to: one.host)
         }
-        return voters.count >= 3 && working <= voters.count / 2 + 1
+        let majority = voters.count / 2 + 1
+        let working = voters.compactMap { $0 }.filter {
+            $0.isRunning && !$0.isPaused && !$0.disk.isHanging && areConnected($0, leader)
+        }
+        let followers = working.filter { $0 !== leader }
+        let hasSuccessor = followers.contains { candidate in
+            followers.count { areConnected($0, candidate) } >= majority
+        }
+        return voters.count >= 3 && (working.count <= majority || !hasSuccessor)
     }
 
     // MARK: Findings end

@@ -9,7 +9,7 @@ internal import SimulatedIO
 public final class LastingFaultScenario {
     private enum Fault: CaseIterable {
         case fullDisks, descriptorShortage, replacedDisk, uncleanElection, stalledDisks
-        case killedNodes, pausedNodes, isolatedNodes, blockedReplication
+        case killedNodes, pausedNodes, isolatedNodes, blockedReplication, separatedFollowers
     }
 
     /// The time within which a fault starts to affect the clients.
@@ -92,6 +92,15 @@ public final class LastingFaultScenario {
             for target in some(of: brokers) {
                 for source in brokers where source !== target {
                     cluster.cutBrokerPort(of: target, from: source)
+                }
+            }
+        case .separatedFollowers:
+            let followers = cluster.nodes.filter {
+                $0.role.isController && $0 !== cluster.controller
+            }
+            for source in some(of: followers) {
+                for target in followers where target !== source {
+                    cluster.cut(from: source, to: target)
                 }
             }
         case .replacedDisk:

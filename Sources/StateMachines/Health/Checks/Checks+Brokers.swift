@@ -3,24 +3,26 @@ internal import TextFormats
 
 /// The checks of the brokers' processes, connections and certificates.
 extension ClusterObservations {
-    /// Reports the certificates that the nodes have listed, and the expired certificates that prevent a broker from
+    /// Reports the certificates that the nodes have listed, and the invalid certificates that prevent a broker from
     /// querying a controller.
     var certificateFindings: [HealthFinding] {
         observedNodes.flatMap(\.certificateFindings)
-            + failedControllers.filter { Self.reportsExpiredCertificate($0.reason) }.map {
+            + failedControllers.filter { Self.reportsInvalidCertificate($0.reason) }.map {
                 id, reason in
                 HealthFinding(
                     .error, .certificateExpiry,
-                    "The certificate of controller \(id.rawValue) has expired, so new TLS connections fail.",
+                    "The certificate of controller \(id.rawValue) has expired or is not valid yet, so new TLS "
+                        + "connections fail.",
                     evidence: reason,
                     remedies: [.renewCertificate(ofController: id), .restartWithRenewedCertificate]
                 ).about(broker: id)
             }
     }
 
-    /// Returns true if the reason for a failed connection contains OpenSSL's message for an expired server certificate.
-    static func reportsExpiredCertificate(_ reason: String) -> Bool {
-        reason.contains("certificate has expired")
+    /// Returns true if the reason for a failed connection contains OpenSSL's message for a server certificate that
+    /// has expired or is not valid yet.
+    static func reportsInvalidCertificate(_ reason: String) -> Bool {
+        ["certificate has expired", "certificate is not yet valid"].contains { reason.contains($0) }
     }
 
     // MARK: Remedies for absent brokers
@@ -196,6 +198,23 @@ extension ClusterObservations {
         }
     }
 
+    /// Reports the stalled nodes that `brokerProblemFindings` cannot report: the dedicated controllers, and a broker
+    /// whose own metrics cannot read its metadata because of the stall.
+    var stallFindings: [HealthFinding] {
+        observedNodes.compactMap { node in
+            guard let stall = node.stall, broker(node.id) == nil else { return nil }
+            // Clients are affected only if the quorum loses its majority, which is a finding of its own.
+            let role = node.isBroker ? "Broker" : "Controller"
+            return HealthFinding(
+                node.isBroker ? .error : .warning,
+                node.isBroker ? .brokerNotReady : .controllerNotReady,
+                "\(role) \(node.id.rawValue) reports that it cannot serve requests.",
+                evidence: stall,
+                remedies: [.readLog(of: node.id)]
+            ).about(broker: node.id)
+        }
+    }
+
     // MARK: Clocks
 
     /// The largest clock skew that is not reported.
@@ -237,8 +256,31 @@ extension NodeObservations {
     /// The remaining validity below which a certificate is reported.
     private static let certificateNotice = Duration.hours(24 * 14)
 
-    /// Reports the certificates that have expired or that expire soon.
+    /// Reports the certificates that are not valid yet, that have expired or that expire soon.
     package var certificateFindings: [HealthFinding] {
+        prematureCertificateFindings + expiryFindings
+    }
+
+    private func renewal(of listener: String) -> Remedy {
+        isBroker ? .renewCertificate(of: listener, on: id) : .renewCertificate(ofController: id)
+    }
+
+    private var prematureCertificateFindings: [HealthFinding] {
+        certificates.compactMap { certificate -> HealthFinding? in
+            guard let start = certificate.validFrom, start > now else { return nil }
+            return HealthFinding(
+                .error, .certificateExpiry,
+                "The certificate of listener \(certificate.listener) on node \(id.rawValue) is not valid yet, so new "
+                    + "TLS connections fail.",
+                evidence:
+                    "the certificate, or a certificate that has signed it, is valid from \(start.iso8601), and the "
+                    + "node's time is \(now.iso8601)",
+                remedies: [.correctClock(of: id), renewal(of: certificate.listener)]
+            ).about(broker: id)
+        }
+    }
+
+    private var expiryFindings: [HealthFinding] {
         certificates.filter { $0.expiresAt - now < Self.certificateNotice }.map { certificate in
             let (listener, expiry) = (certificate.listener, certificate.expiresAt)
             let isExpired = expiry <= now
@@ -246,15 +288,12 @@ extension NodeObservations {
                 isExpired
                 ? "has expired, so new TLS connections fail."
                 : "expires in \((expiry - now).rounded)."
-            let renewal: Remedy =
-                isBroker
-                ? .renewCertificate(of: listener, on: id) : .renewCertificate(ofController: id)
             return HealthFinding(
                 isExpired ? .error : .warning, .certificateExpiry,
                 "The certificate of listener \(listener) on node \(id.rawValue) \(consequence)",
                 evidence:
                     "the certificate, or a certificate that has signed it, is valid until \(expiry.iso8601)",
-                remedies: [renewal, .renewCertificateAuthority]
+                remedies: [renewal(of: listener), .renewCertificateAuthority]
                     + (isExpired ? [.restartWithRenewedCertificate] : [])
             ).about(broker: id).due(at: expiry)
         }

@@ -33,21 +33,32 @@ extension NodeObservations {
         }
     }
 
-    /// Reports a node that keeps rejecting connections, and clients that keep finding no coordinator.
+    /// Reports a node that keeps rejecting connections, clients that keep finding no coordinator, and clients that a
+    /// quota blocks.
     fileprivate var failingServiceFindings: [HealthFinding] {
         failingServices.filter { $0.duration >= Self.failureNotice }.map { failing in
             let evidence = "for \(failing.duration.rounded): \(failing.cause)"
-            guard failing.kind != .coordinator else {
+            switch failing.kind {
+            case .coordinator:
                 return HealthFinding(
                     .error, .coordinatorFailing,
                     "Groups or transactions keep failing on broker \(id.rawValue), because a coordinator is "
                         + "unavailable or cannot write.",
                     evidence: evidence, remedies: failing.kind.remedies)
+            case .quota:
+                // The finding is only a warning, because the quota protects the other clients as intended.
+                return HealthFinding(
+                    .warning, .clientThrottled,
+                    "A quota blocks a client of broker \(id.rawValue) for so long that its requests time out.",
+                    evidence: evidence, remedies: failing.kind.remedies
+                ).about(broker: id)
+            case .connectionLimit, .fileDescriptors, .memoryLimit:
+                return HealthFinding(
+                    .error, .connectionsRejected,
+                    "Node \(id.rawValue) keeps rejecting connections.", evidence: evidence,
+                    remedies: failing.kind.remedies
+                ).about(broker: id)
             }
-            return HealthFinding(
-                .error, .connectionsRejected, "Node \(id.rawValue) keeps rejecting connections.",
-                evidence: evidence, remedies: failing.kind.remedies
-            ).about(broker: id)
         }
     }
 

@@ -21,17 +21,18 @@ extension ClusterObservations {
         Set(absentVoters).union(activeQuorum?.laggingVoters.map(\.id) ?? [])
     }
 
-    /// The active voters that are not registered as brokers. The observer must request their observations separately.
+    /// The voters that are not registered as brokers. The observer must request their observations separately. The list
+    /// includes the absent voters, because the observations of a running voter can show why it does not fetch.
     package var dedicatedControllers: [BrokerID] {
-        let absent = absentVoters
-        return (activeQuorum?.voters ?? []).map(\.id).filter {
-            broker($0) == nil && !absent.contains($0)
-        }
+        (activeQuorum?.voters ?? []).map(\.id).filter { broker($0) == nil }
     }
 
     /// Returns the remedies for controllers that do not fetch.
     private func remedies(toRestoreVoters ids: Set<BrokerID>) -> [Remedy] {
-        let running = ids.filter { broker($0)?.reachability == .reachable }
+        let responding = Set(observedNodes.map(\.id))
+        let running = ids.filter {
+            broker($0)?.reachability == .reachable || responding.contains($0)
+        }
         let others = ids.subtracting(running).sorted()
         let start: [Remedy] = [.startControllers(others), .checkControllerDisks]
         return (others.isEmpty && !running.isEmpty ? [] : start)
@@ -59,11 +60,12 @@ extension ClusterObservations {
         } else {
             evidence.append("no active controller responded to DescribeQuorum")
         }
-        // Nodes with expired certificates cannot connect to each other, but their metadata is intact.
-        let remedies: [Remedy] =
-            certificateFindings.contains { $0.severity == .error }
-            ? [.restartWithRenewedCertificate]
-            : remedies(toRestoreVoters: absent) + [.recoverQuorum]
+        let stalled = observedNodes.filter { $0.isController && $0.stall != nil }
+        evidence += stalled.map { "node \($0.id.rawValue) is running, but \($0.stall ?? "")" }
+        let links = voterLinks.filter { !absent.contains($0.target.id) }
+        if !links.isEmpty { evidence.append(abbreviatedList(links.map(\.evidence))) }
+        let remedies = remedies(
+            forQuorumLoss: absent, stalled: Set(stalled.map(\.id)), brokenLinks: links)
         return [
             HealthFinding(
                 .error, .quorumMajority,
@@ -71,6 +73,25 @@ extension ClusterObservations {
                     + "failed partition leaders are not replaced.",
                 evidence: evidence.joined(separator: "; "), remedies: remedies)
         ]
+    }
+
+    /// Returns the remedies for a lost quorum. A recovery is not offered if the observations show another cause that
+    /// leaves the metadata intact.
+    private func remedies(
+        forQuorumLoss absent: Set<BrokerID>, stalled: Set<BrokerID>, brokenLinks: [BrokenLink]
+    ) -> [Remedy] {
+        guard !certificateFindings.contains(where: { $0.severity == .error }) else {
+            return [.restartWithRenewedCertificate]
+        }
+        // A broken link to a node that has not responded may only mean that the node is down.
+        let responding = Set(observedNodes.map(\.id))
+        let isSeparated = brokenLinks.contains { responding.contains($0.target.id) }
+        let network: [Remedy] = isSeparated ? [.connectVoters] : []
+        let unexplained = absent.subtracting(stalled).union(brokenLinks.map(\.target.id))
+        guard isSeparated || !stalled.isEmpty, unexplained.isSubset(of: responding) else {
+            return remedies(toRestoreVoters: absent.union(stalled)) + network + [.recoverQuorum]
+        }
+        return (stalled.isEmpty ? [] : [.examineRunningNodes(stalled.sorted())]) + network
     }
 
     /// Reports the voters of a working quorum that do not count towards its majority. Also reports a quorum with a

@@ -15,8 +15,9 @@ package struct HealthReport: Sendable {
         // Causes precede their consequences in this list. Findings of equal severity keep this order.
         let checks: [[HealthFinding]] = [
             cluster.certificateFindings, cluster.quorumLossFindings, cluster.listenerFindings,
-            cluster.agreementFindings, cluster.brokerProblemFindings, cluster.diskFindings,
-            cluster.slowReplicaFindings, cluster.voterFindings, cluster.leaderlessFindings,
+            cluster.agreementFindings, cluster.brokerProblemFindings, cluster.stallFindings,
+            cluster.diskFindings, cluster.slowReplicaFindings, cluster.voterFindings,
+            cluster.voterLinkFindings, cluster.brokerLinkFindings, cluster.leaderlessFindings,
             cluster.unresponsiveReplicaFindings,
             cluster.underReplicationFindings, cluster.recordFindings, cluster.tieredStorageFindings,
             cluster.clientFindings, cluster.settingFindings, cluster.clockFindings,
@@ -24,9 +25,7 @@ package struct HealthReport: Sendable {
         ]
         findings = checks.flatMap { $0 }.mostSevereFirst
         verdict = HealthVerdict(findings)
-        quorumTolerance = cluster.activeQuorum.map {
-            max(0, $0.voters.count - cluster.inactiveVoters.count - $0.majority)
-        }
+        quorumTolerance = cluster.quorumTolerance
         let unresponsive = cluster.unresponsiveBrokers
         let tolerances = cluster.partitions.map { FailureTolerance(of: $0, without: unresponsive) }
         partitionTolerance =
@@ -107,8 +106,9 @@ extension ClusterObservations {
                     evidence: gap, remedies: [.repeatWithPermission, .readLog(of: id)]
                 ).about(broker: id))
         }
-        for id in observingNode == nil ? dedicatedControllers : [] {
-            guard let gap = missingObservation(of: id), !Self.reportsExpiredCertificate(gap) else {
+        let absent = absentVoters
+        for id in observingNode == nil ? dedicatedControllers : [] where !absent.contains(id) {
+            guard let gap = missingObservation(of: id), !Self.reportsInvalidCertificate(gap) else {
                 continue
             }
             findings.append(
@@ -118,7 +118,31 @@ extension ClusterObservations {
                     evidence: gap, remedies: [.reachController(id)]
                 ).about(broker: id))
         }
-        return findings + kafkaNodeFindings
+        return findings + unknownConfigFindings + kafkaNodeFindings
+    }
+
+    /// Reports the configs that the observer could not read.
+    private var unknownConfigFindings: [HealthFinding] {
+        let findings = brokers.compactMap { broker in
+            broker.replicaSettingsFailure.map {
+                HealthFinding(
+                    .warning, .brokerUnknown,
+                    "The replication settings of broker \(broker.id.rawValue) were not examined.",
+                    evidence: $0, remedies: [.repeatWithConfigPermission]
+                ).about(broker: broker.id)
+            }
+        }
+        let unknown = topics.filter { $0.partitions.contains { $0.minInSync == nil } }
+        guard hasAllTopics, !unknown.isEmpty else { return findings }
+        // A note suffices, because a partition that is below its minimum ISR is also reported as under-replicated.
+        return findings + [
+            HealthFinding(
+                .note, .topicsUnknown,
+                "The configs of \(counted(unknown.count, "topic")) could not be read, so min.insync.replicas and "
+                    + "unclean.leader.election.enable were not checked.",
+                evidence: abbreviatedList(unknown.map(\.name)),
+                remedies: [.repeatWithConfigPermission])
+        ]
     }
 
     /// Reports the nodes that cannot send their observations because Apache Kafka lacks the request. The finding is

@@ -8,7 +8,9 @@ package enum HealthCheck: String, CaseIterable, Sendable {
     case silentBroker = "silent-broker"
     case advertisedListener = "advertised-listener"
     case isolatedBroker = "isolated-broker"
+    case peerUnreachable = "peer-unreachable"
     case brokerNotReady = "broker-not-ready"
+    case controllerNotReady = "controller-not-ready"
     case duplicateBrokerID = "duplicate-broker-id"
     case clockSkew = "clock-skew"
     case connectionsRejected = "connections-rejected"
@@ -43,6 +45,7 @@ package enum HealthCheck: String, CaseIterable, Sendable {
     case writesFailing = "writes-failing"
     case readsFailing = "reads-failing"
     case coordinatorFailing = "coordinator-failing"
+    case clientThrottled = "client-throttled"
     case hangingTransaction = "hanging-transaction"
 
     // Records.

@@ -87,6 +87,17 @@ public struct HealthFinding: Hashable, Sendable {
         return finding
     }
 
+    /// Returns the finding with other remedies and a sentence that blames the cluster. The finding must describe an
+    /// application's lack of progress that an error of the cluster can cause.
+    package func attributedToCluster() -> HealthFinding {
+        HealthFinding(
+            severity, id: check,
+            problem + " The errors of the cluster can cause this, even if the application works.",
+            evidence: evidence, remedies: [.fixClusterFirst])
+    }
+
+    package var isAttributedToCluster: Bool { remedies == [.fixClusterFirst] }
+
     package func isOf(_ checks: HealthCheck...) -> Bool {
         checks.contains { $0.rawValue == check }
     }

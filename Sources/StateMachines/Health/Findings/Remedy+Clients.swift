@@ -81,6 +81,14 @@ extension Remedy {
             + "__transaction_state or __share_group_state does not exist yet, run as many brokers as its replication "
             + "factor requires, or lower that setting")
 
+    static let fixClusterFirst = keepingData(
+        "fix the errors of the cluster first, and examine the application only if this finding remains"
+    )
+
+    package static let raiseQuota = keepingData(
+        "raise the quota of the user or client ID that the broker's clientThrottled events name, or let that client "
+            + "send smaller batches; restart a client that still waits")
+
     package static let createSourceTopics = keepingData(
         "create the topology's source topics; martlet streams-groups --describe shows the group")
 

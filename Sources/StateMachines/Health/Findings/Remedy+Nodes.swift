@@ -128,6 +128,10 @@ extension Remedy {
         "if the cluster no longer accepts commands, renew the key stores and trust stores of all nodes, and then "
             + "restart the nodes; their data is intact")
 
+    static func correctClock(of id: BrokerID) -> Remedy {
+        .keepingData("if the time of node \(id.rawValue) is wrong, synchronize its clock with NTP")
+    }
+
     static let synchronizeClocks = keepingData("synchronize both clocks with NTP")
 
     static let correctProducerClock = keepingData(
@@ -136,6 +140,10 @@ extension Remedy {
 
     static let repeatWithPermission = keepingData(
         "repeat the check, with a principal that has the Describe permission on the cluster")
+
+    static let repeatWithConfigPermission = keepingData(
+        "repeat the check, with a principal that has the DescribeConfigs permission on the cluster and the topics"
+    )
 
     static func reachController(_ id: BrokerID) -> Remedy {
         .keepingData(
@@ -178,6 +186,10 @@ extension Remedy {
         return .keepingData(
             "\(action); a majority of the controllers must run and reach each other")
     }
+
+    package static let connectVoters = keepingData(
+        "start the unreachable controller if it is down; otherwise check its advertised controller listener, the "
+            + "network path from the other controllers and the firewall rules")
 
     static let checkControllerDisks = keepingData(
         "if a controller's process is running, check whether the disk of its metadata log is full or stalled"
@@ -288,6 +300,7 @@ extension FailingService.Kind {
         case .fileDescriptors: [.closeUnusedConnections, .raiseDescriptorLimit]
         case .memoryLimit: [.closeUnusedConnections, .raiseMemoryLimit]
         case .coordinator: [.restoreInternalTopics, .repairCoordinatorWrites]
+        case .quota: [.raiseQuota]
         }
     }
 }

@@ -91,6 +91,8 @@ package struct BrokerObservation: Sendable {
     package var staleMetadataAge: Duration?
     /// The values of the configs in `replicaSettingNames`, as far as they are known.
     package var replicaSettings: [String: Int] = [:]
+    /// The error that prevented reading these configs from an Apache Kafka broker.
+    package var replicaSettingsFailure: String?
 
     package init(id: BrokerID, address: String, isFenced: Bool) {
         (self.id, self.address, self.isFenced) = (id, address, isFenced)

@@ -13,6 +13,7 @@ extension NodeObservations {
             let hanging = json.elements("hangingTransactions", HangingTransaction.init(_:)),
             let slow = json.elements("slowReplicas", SlowReplica.init(_:)),
             let tiered = json.elements("tieredPartitions", TieredPartitionStatus.init(_:)),
+            let peers = json.elements("unreachablePeers", UnreachablePeer.init(_:)),
             let mirrors = json["mirrors"] == nil
                 ? [] : json.elements("mirrors", MirrorObservation.init(_:))
         else { return nil }
@@ -21,6 +22,12 @@ extension NodeObservations {
         (failingRequests, slowReplicas, tieredPartitions) = (failing, slow, tiered)
         (failingServices, hangingTransactions, self.mirrors) = (services, hanging, mirrors)
         isBroker = json["isBroker"]?.bool ?? true
+        isController = json["isController"]?.bool ?? false
+        (stall, unreachablePeers) = (json["stall"]?.string, peers)
+        uptime = json.duration("uptimeMs") ?? uptime
+        for name in BrokerObservation.replicaSettingNames {
+            replicaSettings[name] = json["replicaSettings"]?.integer(name).map { Int(clamping: $0) }
+        }
         advertisedAddressFailure = json["advertisedAddressFailure"]?.string
         logBytes = json.integer("logBytes") ?? 0
         setAside = SetAsideSummary.all(in: summary)
@@ -28,8 +35,12 @@ extension NodeObservations {
 
     /// The observations as a node sends them.
     package var json: JSONValue {
-        [
+        let settings = replicaSettings.sorted { $0.key < $1.key }.map { ($0, $1.jsonValue) }
+        return [
             "id": id.rawValue, "time": now.rawValue, "isBroker": isBroker, "logBytes": logBytes,
+            "isController": isController, "uptimeMs": uptime.inMilliseconds, "stall": stall,
+            "unreachablePeers": unreachablePeers.map(\.json),
+            "replicaSettings": JSONValue(entries: settings),
             "directories": directories.map(\.json), "certificates": certificates.map(\.json),
             "advertisedAddressFailure": advertisedAddressFailure,
             "failingRequests": failingRequests.map(\.json),
@@ -115,10 +126,26 @@ extension NodeObservations.Certificate {
     fileprivate init?(_ json: JSONValue) {
         guard let listener = json["listener"]?.string, let expiry = json.timestamp("expiresAt")
         else { return nil }
-        self.init(listener: listener, expiresAt: expiry)
+        self.init(listener: listener, expiresAt: expiry, validFrom: json.timestamp("validFrom"))
     }
 
-    fileprivate var json: JSONValue { ["listener": listener, "expiresAt": expiresAt.rawValue] }
+    fileprivate var json: JSONValue {
+        ["listener": listener, "expiresAt": expiresAt.rawValue, "validFrom": validFrom?.rawValue]
+    }
+}
+
+extension UnreachablePeer {
+    fileprivate init?(_ json: JSONValue) {
+        guard let id = json.integer("id").flatMap({ Int32(exactly: $0) }),
+            let listener = Listener(rawValue: json["listener"]?.string ?? ""),
+            let address = json["address"]?.string, let cause = json["cause"]?.string
+        else { return nil }
+        self.init(id: BrokerID(id), listener: listener, address: address, cause: cause)
+    }
+
+    fileprivate var json: JSONValue {
+        ["id": id.rawValue, "listener": listener.rawValue, "address": address, "cause": cause]
+    }
 }
 
 extension NodeObservations.SlowReplica {

@@ -15,9 +15,11 @@ package struct NodeObservations: Hashable, Sendable {
         package let listener: String
         /// The earliest expiry among the listener's certificate and the certificates that have signed it.
         package let expiresAt: Timestamp
+        /// The latest start of validity among the same certificates, or nil if that time is unknown.
+        package let validFrom: Timestamp?
 
-        package init(listener: String, expiresAt: Timestamp) {
-            (self.listener, self.expiresAt) = (listener, expiresAt)
+        package init(listener: String, expiresAt: Timestamp, validFrom: Timestamp? = nil) {
+            (self.listener, self.expiresAt, self.validFrom) = (listener, expiresAt, validFrom)
         }
     }
 
@@ -39,10 +41,19 @@ package struct NodeObservations: Hashable, Sendable {
     package let id: BrokerID
     /// False for a controller without the broker role.
     package var isBroker = true
+    /// True for a node with the controller role.
+    package var isController = false
     /// True for a broker that runs Apache Kafka, of which only the log directories are known.
     package var isKafka = false
     /// The node's wall-clock time.
     package var now: Timestamp
+    /// The time for which the node has been running. The default stands for a node whose uptime is unknown.
+    package var uptime = Duration.hours(1)
+    /// The stalled disk or the blocked event loop that keeps the node from working, or nil.
+    package var stall: String?
+    package var unreachablePeers: [UnreachablePeer] = []
+    /// The values of the configs in `BrokerObservation.replicaSettingNames`. Empty for a dedicated controller.
+    package var replicaSettings: [String: Int] = [:]
     package var directories: [DirectoryObservation] = []
     /// The total size in bytes of the logs in all of the node's directories. The size is not kept per directory,
     /// because several directories can share a file system.
@@ -59,6 +70,26 @@ package struct NodeObservations: Hashable, Sendable {
     package var mirrors: [MirrorObservation] = []
 
     package init(id: BrokerID, now: Timestamp) { (self.id, self.now) = (id, now) }
+}
+
+/// Another node to which a node's new connections have been failing for several seconds.
+package struct UnreachablePeer: Hashable, Sendable {
+    package enum Listener: String, CaseIterable, Sendable {
+        /// The inter-broker listener, which the other brokers probe.
+        case broker
+        /// The controller listener, which the other voters probe.
+        case controller
+    }
+
+    package let id: BrokerID
+    package let listener: Listener
+    package let address: String
+    /// The error of the latest probe.
+    package let cause: String
+
+    package init(id: BrokerID, listener: Listener, address: String, cause: String) {
+        (self.id, self.listener, self.address, self.cause) = (id, listener, address, cause)
+    }
 }
 
 /// A log directory or the metadata log directory of a node.
@@ -128,6 +159,8 @@ package struct FailingService: Hashable, Sendable {
         case memoryLimit = "memory-limit"
         /// The broker responds that a coordinator is unavailable or is still loading.
         case coordinator
+        /// A quota blocks a client for a long time. The duration is the throttle time.
+        case quota
     }
 
     package let kind: Kind

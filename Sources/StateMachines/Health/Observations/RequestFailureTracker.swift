@@ -13,6 +13,9 @@ package struct RequestFailureTracker: Sendable {
     /// The maximum number of streaks that are tracked at the same time. Further partitions are ignored.
     static let streaksMax = 1_000
 
+    /// The throttle time from which a client counts as blocked. It equals the default request timeout of clients.
+    package static let blockingThrottleTime = Duration.seconds(30)
+
     private struct Key: Hashable {
         let partition: TopicPartition
         let operation: FailingRequests.Operation
@@ -26,6 +29,8 @@ package struct RequestFailureTracker: Sendable {
 
     private var streaks: [Key: Streak] = [:]
     private var serviceStreaks: [FailingService.Kind: Streak] = [:]
+    /// The blocking throttle that ends last.
+    private var throttle: (end: Instant, failure: FailingService)?
     /// For each event loop index, the high watermarks of the partitions that the loop leads and that have uncommitted
     /// records.
     private var uncommitted: [Int: [TopicPartition: Offset]] = [:]
@@ -53,15 +58,30 @@ package struct RequestFailureTracker: Sendable {
         serviceStreaks[kind] = Streak(start: start ?? now, latest: now, cause: cause)
     }
 
-    /// Returns the streaks of rejected connections and of coordinator errors that are still in progress.
+    /// Records that a quota blocks a client for `length`. A blocked client sends no further request, so a single
+    /// throttle is reported for as long as it lasts.
+    package mutating func recordThrottle(of length: Duration, cause: String, at now: Instant) {
+        guard length >= Self.blockingThrottleTime, now + length > throttle?.end ?? now else {
+            return
+        }
+        throttle = (now + length, FailingService(kind: .quota, duration: length, cause: cause))
+    }
+
+    /// Discards the recorded throttle, because its quota may no longer exist.
+    package mutating func quotasChanged() { throttle = nil }
+
+    /// Returns the streaks of rejected connections and of coordinator errors, and the blocking throttle, that are still
+    /// in progress.
     package func failingServices(at now: Instant) -> [FailingService] {
-        FailingService.Kind.allCases.compactMap { kind in
+        let throttled = throttle.flatMap { now < $0.end ? [$0.failure] : nil } ?? []
+        let failing: [FailingService] = FailingService.Kind.allCases.compactMap { kind in
             guard let streak = serviceStreaks[kind], now - streak.latest <= kind.gapMax else {
                 return nil
             }
             return FailingService(
                 kind: kind, duration: streak.latest - streak.start, cause: streak.cause)
         }
+        return failing + throttled
     }
 
     /// Records the high watermarks of the leaders that have uncommitted records. Each loop calls this method once a

@@ -40,9 +40,13 @@ int ctls_set_protocol_versions(ctls_context *context, int with_1_2, int with_1_3
 int ctls_set_cipher_suites(ctls_context *context, const char *const *names, int count);
 /// Returns whether the context trusts its own certificate, as peers with the same configuration must.
 int ctls_verify_own_certificate(ctls_context *context);
-/// Returns the earliest end of validity, in seconds since 1970, among the local certificate and the certificates in its
-/// chain or in the trust store that have signed it. Returns -1 if there is no local certificate.
-int64_t ctls_earliest_expiry(ctls_context *context);
+/// A period of validity, in seconds since 1970.
+typedef struct {
+    int64_t start, end;
+} ctls_validity;
+/// Returns the period in which the local certificate, and the certificates in its chain or in the trust store that have
+/// signed it, are all valid. Both times are -1 if there is no local certificate.
+ctls_validity ctls_chain_validity(ctls_context *context);
 /// Whether both certificates have the same subject.
 int ctls_has_same_subject(const ctls_context *one, const ctls_context *other);
 /// Returns whether the certificate of `next` has all subject alternative names of that of `previous`.

@@ -313,7 +313,9 @@ struct NodeInspector: Sendable {
                 var observed = NodeObservations(id: node.nodeID, now: SystemClock.wall())
                 observed.isBroker = node.isBroker
                 if let expiry = context.expiresAt {
-                    observed.certificates = [.init(listener: listener, expiresAt: expiry)]
+                    observed.certificates = [
+                        .init(listener: listener, expiresAt: expiry, validFrom: context.validFrom)
+                    ]
                 }
                 return observed.certificateFindings.first
             } catch {

@@ -52,7 +52,7 @@ struct StatusReport: Sendable {
         observed = snapshot.observations
         health = HealthReport(observed)
         nodes = Self.nodes(snapshot, observed, drained: drainedBrokers)
-        partitions = Self.partitions(snapshot)
+        partitions = Self.partitions(snapshot, health)
     }
 
     /// The findings that do not affect the cluster's health.
@@ -112,38 +112,29 @@ struct StatusReport: Sendable {
         }
     }
 
-    private static func partitions(_ snapshot: ClusterSnapshot) -> [Partition] {
-        let found = snapshot.partitions.compactMap { topic, partition -> Partition? in
-            // Without an active controller, a broker that does not respond stays in the ISR.
-            let responding = partition.inSyncReplicas.filter { !snapshot.isUnresponsive($0) }
-            let inSync = responding.count
-            let state: Partition.State
-            if partition.leader == .none {
-                state = .offline
-            } else if snapshot.isUnresponsive(partition.leader) {
-                state = .unavailable
-            } else if inSync < partition.replicas.count {
-                let name = TopicPartition(topic.description.name, partition.partition)
-                let copying = (snapshot.addingReplicas[name] ?? []).filter {
-                    snapshot.reachability[$0] == .reachable
-                }
-                let isCopying = copying.union(responding).isSuperset(
-                    of: partition.replicas)
-                state =
-                    inSync < min(topic.minInSync ?? 1, partition.replicas.count)
-                    ? .underMinISR : isCopying ? .reassigning : .underReplicated
-            } else {
-                return nil
+    /// Returns the partitions that the findings name, and the partitions that a reassignment is copying.
+    private static func partitions(_ snapshot: ClusterSnapshot, _ health: HealthReport)
+        -> [Partition]
+    {
+        // A more severe state replaces a less severe state.
+        let checks: [(HealthCheck, Partition.State)] = [
+            (.stalledFollower, .underReplicated), (.underReplicated, .underReplicated),
+            (.belowMinISR, .underMinISR), (.leaderUnreachable, .unavailable),
+            (.leaderless, .offline),
+        ]
+        var states: [TopicPartition: Partition.State] = [:]
+        for (check, state) in checks {
+            for name in health.findings.filter({ $0.isOf(check) }).flatMap(\.partitions) {
+                states[name] = state
             }
-            return Partition(topic: topic.description.name, description: partition, state: state)
+        }
+        let found = snapshot.partitions.compactMap { topic, partition -> Partition? in
+            let name = TopicPartition(topic.description.name, partition.partition)
+            let isCopying =
+                snapshot.addingReplicas[name]?.isSubset(of: partition.inSyncReplicas) == false
+            guard let state = states[name] ?? (isCopying ? .reassigning : nil) else { return nil }
+            return Partition(topic: name.topic, description: partition, state: state)
         }
         return Partition.State.allCases.flatMap { state in found.filter { $0.state == state } }
-    }
-}
-
-extension ClusterSnapshot {
-    /// Returns true if the broker is down or does not respond to requests.
-    fileprivate func isUnresponsive(_ broker: BrokerID) -> Bool {
-        reachability[broker]?.isUnresponsive == true
     }
 }

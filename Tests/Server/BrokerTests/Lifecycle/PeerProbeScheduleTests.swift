@@ -36,6 +36,16 @@ struct PeerProbeScheduleTests {
         #expect(recovering.suffix(2) == [.unreachable, .reachable])
     }
 
+    @Test func `a peer counts as failing from the timeout until its first successful probe`() {
+        var schedule = PeerProbeSchedule(timeout: .seconds(6))
+        var counts: [Int] = []
+        for (ticks, succeeds) in [(6, false), (1, false), (1, true)] {
+            _ = run(&schedule, ticks: ticks, succeeds: succeeds)
+            counts.append(schedule.failingPeers.count)
+        }
+        #expect(counts == [0, 1, 0])
+    }
+
     @Test func `the results for a peer are discarded when the peer registers again`() {
         var schedule = PeerProbeSchedule(timeout: .seconds(6))
         let failing = run(&schedule, ticks: 7, succeeds: false)
