@@ -52,6 +52,23 @@ class Platform:
 
 
 class Platforms(unittest.TestCase):
+    def test_the_text_of_the_runbooks_names_the_unit_the_services_and_the_values_that_exist(self):
+        text = "".join(page.read_text() for page in pathlib.Path(ROOT, "docs/operations/runbooks").glob("*.md"))
+        units = {path.stem for path in pathlib.Path(ROOT, "docker/packaging/debian").glob("*.service")}
+        values = yaml.safe_load(read("docker/helm/martlet/values.yaml"))
+        sections = {name: section for name, section in values.items() if isinstance(section, dict)}
+        keys = {f"{name}.{key}" for name, section in sections.items() for key in section}
+        kubernetes = "".join(re.findall(r"(?m)^\| Kubernetes \|.*", text))
+        release = Platform("Kubernetes", kubectl="", helm="").calls("stop_node", "1")[0][5]
+        for pattern, place, existing in [
+            (r"journalctl -u ([\w-]+)", text, units),
+            (r"docker compose logs ([\w-]+)", text, yaml.safe_load(read("docker/compose.yaml"))["services"]),
+            (r"`(\w+\.\w+)`", kubernetes, keys),
+            (r"`kubectl --namespace kafka (?:logs |rollout restart statefulset/)([a-z]+)", text, {release}),
+        ]:
+            names = set(re.findall(pattern, place))
+            self.assertTrue(names and names <= set(existing), (pattern, names))
+
     def test_the_functions_for_systemd_use_the_unit_the_user_and_the_paths_of_the_package(self):
         platform, unit = Platform("systemd", ssh=""), read("docker/packaging/debian/martlet.service")
         self.assertEqual(platform.config, setting(unit, "ExecStart").split()[-1])

@@ -2,6 +2,7 @@
 
 import collections
 import json
+import pathlib
 import time
 import unittest
 
@@ -101,6 +102,10 @@ class ServerLog(unittest.TestCase):
         self.tool("configs", "--alter", "--broker-logger", "1", "--add-config", "root=INFO")
         self.tool("topics", "--delete", "--topic", "audited")
         self.tool("topics", "--undelete", "--topic", "audited", "--as", "not a name", check=False)
+        properties = pathlib.Path(self.cluster.directory, "mirror.properties")
+        properties.write_text("bootstrap.servers=127.0.0.1:1\nssl.key.password=hunter2\n")
+        for flags in ["--alter", "--mirror-config", str(properties)], ["--stop", "--topics", "a.*"], ["--describe"]:
+            self.tool("cluster-mirrors", "--mirror", "absent", *flags, check=False)
         audited = {event["action"]: event for event in self.logged("adminRequest")}
         expected = {
             "create topic audited with partitions=1, replication.factor=3, retention.ms=1000": "ok",
@@ -111,6 +116,8 @@ class ServerLog(unittest.TestCase):
             "set root=INFO of the loggers of node 1": "ok",
             "delete topic audited": "ok",
             "undelete the deleted topic": "failed",
+            "alter mirror absent; properties bootstrap.servers,ssl.key.password": "failed",
+            "stop mirror absent; topics a.*": "failed",
         }
         for start, result in expected.items():
             event = next((event for action, event in audited.items() if action.startswith(start)), None)
@@ -118,6 +125,7 @@ class ServerLog(unittest.TestCase):
             self.assertEqual((event["result"], event["principal"]), (result, "User:ANONYMOUS"), event)
             self.assertTrue(event["peer"].startswith("127.0.0.1:"))
         self.assertIn("too-wide: INVALID_REPLICATION_FACTOR", [event.get("errors") for event in audited.values()])
+        self.assertEqual(sum("mirror" in action for action in audited), 2)
         self.assertNotIn("hunter2", str(self.logged(None)))
 
     def test_invalid_log_format_stops_the_start(self):

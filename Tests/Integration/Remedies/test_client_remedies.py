@@ -2,6 +2,7 @@
 
 import contextlib
 import itertools
+import re
 import socket
 
 import pytest
@@ -50,6 +51,26 @@ class Requests(RemedyCase):
         self.repeat(lambda: connect().close())
         self.follow("raise max.connections", by=lambda: self.set_broker_config("max.connections.per.ip=100"))
 
+    def set_quota(self, rate):
+        self.tool("configs", "--alter", "--client", "raw", "--add-config", f"producer_byte_rate={rate}")
+
+    @ends("client-throttled")
+    def test_raising_the_quota_of_the_client_that_the_log_names_lets_the_client_write(self):
+        self.create("limited", "1")
+        self.set_quota(100)
+        value = b"x" * 50_000
+
+        def produce():
+            with RawClient(self.cluster.port(1), timeout=TIMEOUT) as client:
+                fields = produce_fields("limited", [(0, batch(record(value), 1))])
+                return client.call("Produce", 8, **fields)["ThrottleTimeMs"]
+
+        self.assertGreater(produce(), 400_000)
+        poll(lambda: re.search("clientThrottled .*client=raw .*producer_byte_rate", self.nodes[1].tail()), "the line")
+        self.follow("raise the quota", by=lambda: self.set_quota(10**9))
+        self.assertEqual(produce(), 0)
+        self.assert_records("limited", [value] * 2)
+
     @ends("coordinator-failing", "replication-factor")
     def test_lowering_the_replication_factor_of_an_internal_topic_gives_clients_a_coordinator(self):
         producer = Producer({**self.client, "transactional.id": "waiting", "transaction.timeout.ms": 1_000})
@@ -70,7 +91,9 @@ class Requests(RemedyCase):
             response = client.call("Produce", 8, TransactionalId="orphan", **produce_fields("blocked", [(0, orphan)]))
         self.assertEqual(response["Responses"][0]["PartitionResponses"][0]["ErrorCode"], 0)
         self.write("blocked")
-        self.follow("only if the transaction hangs", discards=True)
+        self.follow(
+            "only if the transaction hangs", examine={"whether the transaction hangs": "7000000"}, discards=True
+        )
         self.assert_records("blocked")
 
 
@@ -95,6 +118,14 @@ class Groups(RemedyCase):
         view = explain("topic", "payments")
         self.follow("let the application commit", by=lambda: producer.commit_transaction(TIMEOUT), view=view)
         self.assert_records("payments", [b"x" * 100] * 3)
+
+    @ends("open-transaction")
+    def test_terminating_an_abandoned_transaction_discards_only_its_own_records(self):
+        self.create("abandoned", "1")
+        self.open_transaction("abandoned", "gone")
+        self.write("abandoned")
+        self.follow("if the application will not return", discards=True, view=explain("topic", "abandoned"))
+        self.assert_records("abandoned")
 
     @ends("rebalancing")
     def test_unblocking_a_member_completes_the_rebalance(self):
@@ -195,8 +226,13 @@ class Groups(RemedyCase):
             commit_from_now_on(itertools.count(20_000))
 
         checkpoint = itertools.chain(itertools.repeat(0, 150), itertools.repeat(20_000))
-        action = "longer than the checkpoint interval"
-        self.follow(action, "self-assigned", by=lambda: commit_from_now_on(checkpoint), then=fall_behind, view=view)
+        self.follow(
+            "longer than the checkpoint interval",
+            "self-assigned",
+            by=lambda: commit_from_now_on(checkpoint),
+            then=fall_behind,
+            view=view,
+        )
         self.follow("add consumers", "group-lag", by=lambda: commit_from_now_on(itertools.repeat(40_000)), view=view)
 
     @ends("unexamined-groups")

@@ -1,5 +1,6 @@
-"""Checks that every finding has a test that follows one of its remedies."""
+"""Checks that every finding has a test that follows one of its remedies, and that tests run every printed command."""
 
+import ast
 import glob
 import os
 import pathlib
@@ -14,6 +15,14 @@ pytestmark = pytest.mark.core
 
 TABLE = pathlib.Path(ROOT, "Sources/StateMachines/Health/Findings/HealthCheck.swift")
 CONFIGURATION_TESTS = "test_configuration_remedies.py"
+# The remedies whose commands run in other tests, and not through `follow`. Each value has that test and its arguments.
+RUN_ELSEWHERE = {
+    "martlet doctor": ("support/remedies.py", '("doctor",)'),
+    "martlet doctor --config FILE": (f"Remedies/{CONFIGURATION_TESTS}", '"doctor", "--json", "--config"'),
+    "martlet verify": ("Tools/test_tools.py", 'self.tool("verify"'),
+    "martlet storage replay-journal": ("Storage/test_power_loss.py", 'run("storage", "replay-journal"'),
+    "martlet cluster-mirrors --delete": ("Remedies/test_mirror_remedies.py", 'self.mirror.tool, "--delete"'),
+}
 
 
 def checks_of(*enums):
@@ -28,6 +37,36 @@ def declared_in(names):
     return set(re.findall(r'"(.*?)"', "".join(re.findall(r"@ends\((.*?)\)", text, re.S))))
 
 
+def words_in(swift):
+    """Returns the words of the string literals in Swift code, without their interpolations."""
+    plain = re.sub(r"\\\((?:[^()]|\((?:[^()]|\([^()]*\))*\))*\)", "", swift)
+    return " ".join("".join(re.findall(r'"(.*?)"', plain)).split())
+
+
+def printed_commands():
+    """Returns the fixed words of the command and of the action of each remedy that has a command."""
+    text = "".join(path.read_text() for path in sorted(TABLE.parent.glob("Remedy+*.swift")))
+    remedies = []
+    for declaration in re.split(r"\n    (?:package |private )?static ", re.sub(r"(?m)^ *//.*\n", "", text)):
+        action, has_command, command = declaration.partition("run:")
+        if has_command:
+            tool = "martlet cluster-mirrors " if command.lstrip().startswith("command(") else ""
+            fixed = re.sub(r'formattedAsShellOption\(\s*".*?"\)', "", command.partition("\n        }")[0])
+            remedies.append((tool + words_in(fixed), words_in(action)))
+    return remedies
+
+
+def followed_actions():
+    """Returns the regular expressions with which the tests choose the remedies whose commands they run."""
+    patterns = []
+    for path in pathlib.Path(__file__).parent.glob("test_*_remedies.py"):
+        for call in ast.walk(ast.parse(path.read_text())):
+            if isinstance(call, ast.Call) and getattr(call.func, "attr", None) == "follow":
+                examined = [key for each in call.keywords if each.arg == "examine" for key in each.value.keys]
+                patterns += [each.value for each in [call.args[0], *examined] if isinstance(each, ast.Constant)]
+    return patterns
+
+
 class Coverage(unittest.TestCase):
     def test_every_finding_about_a_cluster_has_a_test_of_its_remedy(self):
         modules = set(glob.glob("test_*_remedies.py", root_dir=os.path.dirname(__file__))) - {CONFIGURATION_TESTS}
@@ -35,6 +74,15 @@ class Coverage(unittest.TestCase):
 
     def test_every_finding_about_a_configuration_file_has_a_test_of_its_remedy(self):
         self.assertEqual(declared_in([CONFIGURATION_TESTS]), checks_of("ConfigurationCheck"))
+
+    def test_every_command_that_a_remedy_prints_is_run_by_a_test(self):
+        remedies, followed = printed_commands(), "|".join(followed_actions())
+        untested = {command for command, _ in remedies} - {
+            command for command, action in remedies if re.search(followed, action)
+        }
+        self.assertEqual(untested, set(RUN_ELSEWHERE))
+        for module, arguments in RUN_ELSEWHERE.values():
+            self.assertIn(arguments, pathlib.Path(ROOT, "Tests/Integration", module).read_text())
 
     def test_the_page_about_health_lists_every_check_of_a_cluster(self):
         page = pathlib.Path(ROOT, "docs/operations/health.md").read_text()

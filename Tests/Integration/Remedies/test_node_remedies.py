@@ -38,8 +38,16 @@ class Replicated(RemedyCase):
     def make_cluster(cls):
         cluster = configure(Quorum(brokers=3), replica_fetch_max_bytes=10_000)
         variables = preloaded(cluster, "slow_calls", MARTLET_SLOW_CALLS=cluster.directory)
-        cluster.nodes[3].prefix = ["env", *map("=".join, variables.items())]
+        for number in 3, *cluster.first:
+            own = {**variables, "MARTLET_SLOW_CALLS": cluster.nodes[number].directory}
+            cluster.nodes[number].prefix = ["env", *map("=".join, own.items())]
         return cluster
+
+    def inject(self, number, fault, value):
+        """Starts a fault of slow_calls.c in a node, and returns the function that ends the fault."""
+        file = pathlib.Path(self.nodes[number].directory, fault)
+        file.write_text(str(value))
+        return file.unlink
 
     def add_broker(self, number, node_id):
         """Starts a further broker, which the cluster forgets when the test ends."""
@@ -98,9 +106,13 @@ class Brokers(Replicated):
     def test_repairing_a_slow_disk_returns_its_replicas_to_the_isr(self):
         self.create("busy", "1:2:3", "min.insync.replicas=2")
         self.keep_writing("busy")
-        delay = pathlib.Path(self.cluster.directory, "sync")
-        delay.write_text("500")
-        self.follow("check the disk's health", by=delay.unlink)
+        self.follow("check the disk's health", by=self.inject(3, "sync", 500))
+
+    @ends("peer-unreachable")
+    def test_opening_the_firewall_lets_a_broker_connect_to_another_broker(self):
+        open_firewall = self.inject(3, "firewall", self.cluster.port(2))
+        found = self.follow("its firewall rules", by=open_firewall)
+        self.assertIn("Broker 3 cannot connect to broker 2", found["peer-unreachable"]["what"])
 
     @ends("replication-factor", "min-insync-replicas", "unclean-election")
     def test_the_commands_for_risky_topic_settings_end_their_findings(self):
@@ -132,7 +144,7 @@ class Brokers(Replicated):
             self.tool("set-aside", "restore", *selection, "--topic", "payments")
             run("set-aside", "discard", *selection)
 
-        self.follow("list the entries on the machine of broker 3", then=restore, FILE=self.nodes[3].config)
+        self.follow("list the entries on the machine", then=restore, FILE=self.nodes[3].config)
         self.assert_records("payments")
 
     def set_throttle(self, rate):
@@ -169,6 +181,26 @@ class Controllers(Replicated):
         self.nodes[number].kill()
         self.follow(f"start or resume node {number}", by=lambda: self.start(number))
 
+    @ends("quorum-majority")
+    def test_opening_the_firewall_between_two_followers_restores_the_redundancy_of_the_quorum(self):
+        source, target = set(self.cluster.first) - {self.cluster.leader()}
+        open_firewall = self.inject(source, "firewall", self.cluster.controller_port(target))
+        found = self.follow("network path from the other controllers", by=open_firewall)
+        self.assertIn("One more failure can stop the quorum.", found["quorum-majority"]["what"])
+
+    @ends("controller-not-ready", "quorum-majority")
+    def test_a_controller_whose_metadata_disk_is_frozen_votes_again_when_the_disk_responds(self):
+        number = self.follower_controller()
+        thaw = self.inject(number, "metadata", 600_000)
+
+        def read_log_and_thaw():
+            poll(lambda: "eventLoopBlocked" in self.nodes[number].tail(), "the line about the blocked loop")
+            thaw()
+
+        found = self.follow(f"read the log of node {number}|node {number} is running", by=read_log_and_thaw)
+        self.assertIn(self.nodes[number].properties["log.dirs"], found["controller-not-ready"]["evidence"])
+        self.assertNotIn("start", found["quorum-majority"]["remedy"])
+
     @ends("quorum-majority", "broker-down", "leader-unreachable", "stalled-follower")
     def test_starting_the_nodes_that_are_down_restores_a_lost_quorum(self):
         self.create("orders", "3:1")
@@ -180,7 +212,12 @@ class Controllers(Replicated):
             for number in 11, 12, 13, 3:
                 self.nodes[number].start()
 
-        self.follow("start or resume nodes 3, 11, 12, 13|start broker 3", by=start_all)
+        self.follow(
+            "start or resume nodes 3, 11, 12, 13|start broker 3",
+            by=start_all,
+            examine={"plan a recovery": "Nothing was changed"},
+            FILE=self.nodes[11].config,
+        )
         self.assert_records("orders")
 
     @ends("voter-replaced")
@@ -351,6 +388,23 @@ class Certificates(RemedyCase):
         self.assertEqual(found["certificate-expiry"]["severity"], "warning")
         self.assertIsNotNone(found["certificate-expiry"]["deadline"])
 
+    @ends("certificate-expiry")
+    def test_a_certificate_that_is_not_valid_yet_is_an_error_until_it_is_replaced(self):
+        with mock.patch.dict(os.environ, preloaded(self.cluster, "shifted_clock", MARTLET_CLOCK_SHIFT="86400")):
+            keystore = self.certificates.make("external")
+        # A node does not start if the certificate of its inter-broker listener is invalid.
+        settings = self.nodes[1].properties
+        external = {
+            "listeners": f"{settings['listeners']},EXTERNAL://127.0.0.1:{self.cluster.port(9)}",
+            "listener.security.protocol.map": f"{settings['listener.security.protocol.map']},EXTERNAL:SSL",
+            "listener.name.external.ssl.keystore.location": keystore,
+        }
+        self.restart(1, **external)
+        found = self.follow(
+            "load it without a restart", by=lambda: self.certificates.make("external"), KEYSTORE=keystore
+        )
+        self.assertIn("is not valid yet", found["certificate-expiry"]["what"])
+
     def renew_controller(self):
         self.certificates.make("node-11")
         self.restart(11)
@@ -395,6 +449,21 @@ class Permissions(RemedyCase):
 
     def allow(self, operation, *resource):
         self.cluster.tool("acls", "--add", "--allow-principal", "User:bob", "--operation", operation, *resource)
+
+    @ends("open-transaction")
+    def test_a_user_who_may_read_the_topic_identifies_its_open_transaction(self):
+        self.create("payments", "1")
+        producer = self.open_transaction("payments", "checkpoint-7")
+        self.allow("Describe", "--topic", "payments")
+        self.user = "bob"
+
+        def commit(producers):
+            self.assertIn("CurrentTransactionStartOffset", producers)
+            producer.commit_transaction(TIMEOUT)
+
+        view = "explain", "topic", "payments", "--observe", "1"
+        self.follow("identify the transaction", by=lambda: setattr(self, "user", "ann"), then=commit, view=view)
+        self.assert_records("payments", [b"x" * 100] * 3)
 
     @ends("quorum-unknown", "broker-unknown")
     def test_the_named_permissions_let_a_user_observe_the_whole_cluster(self):

@@ -105,7 +105,11 @@ class OneBroker(RemedyCase):
         self.nodes[1].terminate(TIMEOUT)
         run("storage", "recover-quorum", "-c", self.nodes[1].config, "--yes")
         self.start(1)
-        self.follow("let the brokers resume their deletions", discards=True)
+        self.follow(
+            "let the brokers resume their deletions",
+            examine={"repeat the recent changes": "configs for topic ledger"},
+            discards=True,
+        )
         self.keeps_cluster = False
 
     @ends("broker-not-ready")
@@ -193,8 +197,13 @@ class SmallDisks(RemedyCase):
 
     @ends("disk-space")
     def test_removing_the_files_of_other_programs_frees_a_full_disk(self):
+        self.create("obsolete", "1")
+        self.write("obsolete")
+        self.tool("topics", "--delete", "--topic", "obsolete")
         self.disks[0].fill()
-        finding = self.follow("remove files that do not belong", by=self.disks[0].free_space)["disk-space"]
+        finding = self.follow(
+            "remove files that do not belong", by=self.disks[0].free_space, examine={"find the deleted": "obsolete"}
+        )["disk-space"]
         self.assertEqual(finding["severity"], "error")
         self.assertEqual([each["discardsData"] for each in finding["remedies"]], [False, False, True, True])
 

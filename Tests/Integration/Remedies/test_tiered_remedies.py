@@ -6,6 +6,7 @@ import pathlib
 import shutil
 import tempfile
 import threading
+import unittest
 from unittest import mock
 
 import pytest
@@ -14,7 +15,7 @@ from support.cluster import PORT_BASE, run
 from support.remedies import TIMEOUT, RemedyCase, ends, poll
 from support.storage.object_store import BUCKET, CREDENTIALS, Endpoint, SeaweedFS, needs_seaweedfs
 from support.storage.set_aside import entries
-from support.storage.small_disk import MIB
+from support.storage.small_disk import MIB, SKIP_REASON, SmallDisk
 from support.storage.tiering import TIERED_TOPIC, TieredCluster, objects_in, read_numbers
 
 METADATA_SERVERS = "rlmm.config.remote.log.metadata.common.client.bootstrap.servers"
@@ -98,7 +99,10 @@ class OneBroker(TieredCase):
     def test_a_broker_loads_the_remote_metadata_when_it_can_reach_the_metadata_topic(self):
         self.cluster.create_tiered_topic("loading", 30)
         self.restart(1, **{METADATA_SERVERS: "127.0.0.1:1"})
-        self.follow(METADATA_SERVERS, by=lambda: self.restart(1, **{METADATA_SERVERS: self.cluster.bootstrap}))
+        self.follow(
+            "such as rlmm.config.remote.log.metadata.common.client.bootstrap.servers",
+            by=lambda: self.restart(1, **{METADATA_SERVERS: self.cluster.bootstrap}),
+        )
         self.assert_reads("loading", range(30))
 
     @ends("remote-lead")
@@ -161,6 +165,35 @@ class OneBroker(TieredCase):
 
 
 @pytest.mark.deferrable
+@unittest.skipIf(SKIP_REASON, SKIP_REASON)
+class OnOwnDisk(TieredCase):
+    @classmethod
+    def make_cluster(cls):
+        cluster = super().make_cluster()
+        # On a smaller disk, the broker would release the segments itself before a finding appears. The image is sparse.
+        cls.disk = SmallDisk(cluster.nodes[1].properties["log.dirs"], mebibytes=64 << 10, inodes=4_096)
+        return cluster
+
+    @classmethod
+    def stop_cluster(cls):
+        if cls.cluster:
+            cls.cluster.nodes[1].kill()
+            cls.disk.unmount()
+        super().stop_cluster()
+
+    @ends("disk-space")
+    def test_releasing_the_uploaded_segments_frees_a_nearly_full_disk_and_keeps_their_records(self):
+        self.cluster.create_topic("uploaded", remote_storage_enable="true", segment_bytes=MIB)
+        self.cluster.fill("uploaded", range(260))
+        poll(lambda: len(objects_in(self.bucket, "uploaded", "log")) >= 9, "the uploads")
+        usage = os.statvfs(self.disk.directory)
+        self.disk.fill(leave=usage.f_blocks * usage.f_frsize // 10 - 4 * MIB)
+        finding = self.follow("delete the local copies")["disk-space"]
+        self.assertNotIn("lower retention", finding["remedy"])
+        self.assert_reads("uploaded", range(260))
+
+
+@pytest.mark.deferrable
 class TwoBrokers(TieredCase):
     brokers = 2
 
@@ -193,6 +226,17 @@ class TwoBrokers(TieredCase):
         self.cluster.delete_records("moved", 52)
         self.follow("confirm that it owns the prefix", discards=True, FILE=self.nodes[1].config)
         wait_for_segments(1)
+
+    @ends("remote-delete")
+    def test_a_copy_of_a_cluster_that_is_made_read_only_deletes_no_object(self):
+        self.keeps_cluster = False
+        self.cluster.create_tiered_topic("copied")
+        objects = objects_in(self.bucket, "copied")
+        self.move_to_another_disk(1, 2)
+        self.cluster.delete_records("copied", 26)
+        self.follow("make it read-only")
+        self.assertEqual(objects_in(self.bucket, "copied"), objects)
+        self.assert_reads("copied", range(26, 100))
 
     @ends("remote-follow")
     def test_correcting_the_location_of_the_store_lets_a_follower_start(self):

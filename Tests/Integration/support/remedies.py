@@ -169,12 +169,17 @@ class RemedyCase(Explaining, unittest.TestCase):
         self.output = done.stdout + done.stderr
         return None if done.returncode == 1 else document(done)["findings"]
 
-    def follow(self, action, *checks, by=None, then=None, view=("doctor",), discards=False, **placeholders):
+    def follow(
+        self, action, *checks, by=None, then=None, examine=None, view=("doctor",), discards=False, **placeholders
+    ):
         """Waits for a finding of each check, follows a remedy, and waits until the findings are gone.
 
         Each finding must have a remedy whose action matches the regular expression `action`. `by` performs the manual
         part of the remedy, the printed command runs next, and `then` receives the output of the command. The default
         of `checks` is all checks that the test declares. Returns the findings by check.
+
+        `examine` maps the actions of other remedies, whose commands change nothing, to a text that the command must
+        print. These commands run first.
         """
         checks = checks or sorted(self.pending)
 
@@ -192,13 +197,20 @@ class RemedyCase(Explaining, unittest.TestCase):
             self.assertEqual(finding["chosen"]["discardsData"], discards, finding)
         if view == ("doctor",):
             self.assert_views_agree(found)
-        if by:
-            by()
-        output = ""
-        for command in sorted({finding["chosen"]["command"] for finding in found.values()} - {None}):
+
+        def run_command(command):
             for name, value in placeholders.items():
                 command = re.sub(rf"\b{name}\b", value, command)
-            output += paste(self.cluster, command, *self.options)
+            return paste(self.cluster, command, *self.options)
+
+        offered = [remedy for finding in found.values() for remedy in finding["remedies"]]
+        for other, expected in (examine or {}).items():
+            (command,) = {remedy["command"] for remedy in offered if re.search(other, remedy["action"])}
+            self.assertIn(expected, run_command(command))
+        if by:
+            by()
+        commands = sorted({finding["chosen"]["command"] for finding in found.values()} - {None})
+        output = "".join(map(run_command, commands))
         if then:
             then(output)
 
