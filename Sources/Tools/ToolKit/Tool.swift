@@ -59,6 +59,9 @@ extension Tool {
         let given = arguments.order.map { "--\($0)" } + arguments.positionals.prefix(1)
         for flag in flags where arguments.has(flag.name) && !flag.actions.isEmpty {
             guard flag.actions.contains(where: { given.contains($0) }) else {
+                if subcommand == nil, flag.actions.allSatisfy(subcommands.contains) {
+                    throw invalidSubcommand(nil)
+                }
                 throw .usage(
                     "Option --\(flag.name) can only be used with "
                         + "\(SpellingSuggestion.alternatives(flag.actions)).")
