@@ -326,7 +326,8 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
         tests("ConnectVerificationTests", uses: "TestSupport"),
     ],
     "Tests/Backup": [
-        tests("BackupCoreTests"), tests("MirrorCoreTests", uses: "Controller", "TestSupport"),
+        tests("BackupCoreTests", uses: "BackupRuntime", "SimulatedIO"),
+        tests("MirrorCoreTests", uses: "Controller", "TestSupport"),
     ],
     "Tests/Console": [tests("WebConsoleTests", uses: "TestSupport")],
     "Tests/Tools": [tests("ToolsTests", uses: "TestSupport")],

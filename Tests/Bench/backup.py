@@ -70,7 +70,7 @@ class Benchmark:
 
     def newest_point(self):
         """Returns the time of the newest restore point, in seconds since the epoch."""
-        newest = json.loads(run("backup", "list", "--from", self.url, "--json").stdout)["newest"]
+        newest = json.loads(run("backup", "list", "--from", self.url, "--json", "--quick").stdout)["newest"]
         return datetime.datetime.fromisoformat(newest).timestamp()
 
     def highest_age(self):
@@ -115,7 +115,7 @@ def measure(table, runs, megabytes=1000, partitions=10_000):
         cluster.create_topic("wide", partitions)
         usage_of(*benchmark.load("produce", "wide", records // 5, "sticky.partitioning.linger.ms=0"))
         memory = usage_of(*benchmark.new_backup("wide", "--once"))[2]
-        listing = json.loads(run("backup", "list", "--from", benchmark.url, "--json").stdout)
+        listing = json.loads(run("backup", "list", "--from", benchmark.url, "--json", "--quick").stdout)
         assert listing["partitions"] == partitions, "the backup lacks partitions"
         table.row(f"backup: peak memory with {partitions:,} partitions", memory, "MB", "<= 500", digits=0)
 

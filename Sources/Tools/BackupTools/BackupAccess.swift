@@ -25,6 +25,10 @@ package struct BackupAccess: Sendable {
         "accept-loss", .value("regex"),
         "Accept that the topics that match lack records, because the records were lost in the cluster, "
             + "could not be read, are in a damaged object, or have expired since the point.")
+    static let quickFlag = Flag(
+        "quick",
+        "Do not read all records for the verdict. The verdict then omits corrupt objects, which can stop a "
+            + "restore after it has started to write.")
 
     /// The number of 16 MiB S3 parts in a full backup object, which is slightly larger than 32 MiB.
     private static let partsPerObject = 3
@@ -100,47 +104,45 @@ package struct BackupAccess: Sendable {
         return try await perform { $0.findPoint(at: time, then: $1) }
     }
 
-    /// Passes the objects of a restore to `body`, and returns the offsets that are lost because of damaged objects.
+    /// Passes the objects of a restore to `body`. Each object lists the offsets that are lost before it.
     ///
     /// - Parameter readsChunks: Whether to read the selected chunks. Otherwise only missing objects and corrupt
     ///   manifests are noticed.
-    @discardableResult
     func read(
         _ selection: RestoreSelection, in sequences: Range<Int64>, of chain: ChainListing,
         readsChunks: Bool = true,
-        _ body: (ScannedObject) async throws(ToolFailure) -> Void = { _ in }
-    ) async throws(ToolFailure) -> [LostRange] {
+        _ body: (ScannedObject) async throws(ToolFailure) -> Void
+    ) async throws(ToolFailure) {
         let scan = ObjectScan(sequences, of: chain, in: location, selection: selection) {
             readsChunks && selection.needs($0)
         }
         scan.acceptsLoss = { _ in true }
         let bound = LoopBound(scan, on: location.loop)
-        var lost: [LostRange] = []
         while let object = try await perform({ _, then in bound.take().next(then: then) }) {
-            for case .lost(let range) in object.parts { lost.append(range) }
             try await body(object)
         }
-        return lost
     }
 
-    /// Returns the verdict on a restore of the whole point. If objects are missing, this method reads all manifests to
-    /// find the offsets that these objects had.
+    /// Returns the verdict on a restore of the whole point, and shows the progress of reading the point.
     ///
     /// - Parameters:
-    ///   - readsChunks: Whether to read all records, so that the verdict also covers corrupt objects.
+    ///   - readsRecords: Whether to read all records, so that the verdict also covers corrupt objects.
     ///   - starts: The first offset that the restore reads from the backup, if earlier records stay in tiered storage.
-    func verdict(on source: LocatedPoint, readsChunks: Bool = false, starts: [LogID: Offset] = [:])
-        async throws(ToolFailure)
-        -> RestoreVerdict
-    {
-        var verdict = RestoreVerdict(source.point, now: SystemClock.wall())
-        let missing = source.chain.missingObject?.sequence ?? .max
-        guard readsChunks || source.sequences.contains(missing) else { return verdict }
-        verdict.lostRanges = try await read(
-            RestoreSelection(source.point.partitions, of: source.point, restored: starts),
-            in: source.sequences,
-            of: source.chain, readsChunks: readsChunks)
-        return verdict
+    func verdict(
+        on source: LocatedPoint, readsRecords: Bool, starts: [LogID: Offset] = [:],
+        _ output: ToolOutput
+    ) async throws(ToolFailure) -> RestoreVerdict {
+        try await perform { location, then in
+            var progress = ProgressIndicator(ofBytes: source.size(of: source.sequences), on: output)
+            var bytes: Int64 = 0
+            location.verdict(on: source, readsRecords: readsRecords, starts: starts) { size in
+                bytes += size
+                progress.report(bytes: bytes, "checking the records")
+            } then: {
+                progress.clear()
+                then($0)
+            }
+        }
     }
 
     /// Throws unless `--accept-loss` matches every topic that lacks records.

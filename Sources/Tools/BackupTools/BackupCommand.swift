@@ -16,13 +16,15 @@ package enum BackupCommand: Tool {
     package static let handlesInterrupts = true
     package static let helpExitCode = ExitCode.success
     package static let flags =
-        clientFlags + BackupRun.flags.map { $0.restricted(to: "run") } + [
-            Flag(
-                "from", .value("url"),
-                "The backup to list, verify or test: s3://bucket/prefix or file:///path."),
-            BackupAccess.keyFlag, BackupAccess.acceptLossFlag,
+        clientFlags + [BackupRun.locationFlag] + BackupRun.flags.map { $0.restricted(to: "run") }
+        + [
+            fromFlag, BackupAccess.keyFlag, BackupAccess.acceptLossFlag,
+            BackupAccess.quickFlag.restricted(to: "list"),
             BackupAccess.timeFlag.restricted(to: "drill"), Flag.json(with: "list"),
         ]
+    private static let fromFlag = Flag(
+        "from", .value("url"),
+        "The backup to list, verify or test: s3://bucket/prefix or file:///path.")
     private static let clientFlags = [Flag.bootstrapServer, Flag.commandConfig]
     /// The beginning of the error with which `list` and `verify` report the verdict of a restore.
     private static let verdictOutcome = "A restore of the newest point would stop"
@@ -33,6 +35,7 @@ package enum BackupCommand: Tool {
         switch arguments.positionals.first {
         case "run":
             try reject([BackupAccess.acceptLossFlag], arguments)
+            try reject([fromFlag], arguments, advice: " Pass the location with --to.")
             return try await BackupRun.run(arguments, on: host)
         case "list":
             try reject(clientFlags, arguments)
@@ -46,14 +49,18 @@ package enum BackupCommand: Tool {
         }
     }
 
-    private static func reject(_ flags: [Flag], _ arguments: Arguments) throws(ToolFailure) {
+    private static func reject(_ flags: [Flag], _ arguments: Arguments, advice: String = "")
+        throws(ToolFailure)
+    {
         guard let flag = flags.first(where: { arguments.has($0.name) }) else { return }
-        throw .usage("Option --\(flag.name) cannot be used with \(arguments.positionals[0]).")
+        throw .usage(
+            "Option --\(flag.name) cannot be used with \(arguments.positionals[0]).\(advice)")
     }
 
     private static func open(_ arguments: Arguments, _ host: ToolContext) throws(ToolFailure)
         -> BackupAccess
     {
+        try reject([BackupRun.locationFlag], arguments, advice: " Pass the location with --from.")
         InterruptHandler.exitOnSignal()
         return try BackupAccess(url: try arguments.required("from"), arguments, on: host)
     }
@@ -98,11 +105,16 @@ package enum BackupCommand: Tool {
         let source = try await backup.perform {
             $0.loadPoint(head.newestPointSequence, of: chain, then: $1)
         }
-        let verdict = try await backup.verdict(on: source)
+        if !arguments.isJSON {
+            for line in lines(found, newest: source.point) { output.line(line) }
+            output.flush()
+        }
+        let isQuick = arguments.has(BackupAccess.quickFlag.name)
+        let verdict = try await backup.verdict(on: source, readsRecords: !isQuick, output)
         if arguments.isJSON {
             output.json(json(found, newest: source.point, verdict))
         } else {
-            for line in lines(found, newest: source.point) + verdict.lines { output.line(line) }
+            verdict.print(to: output, isQuick: isQuick)
         }
         try await backup.requireAcceptance(of: verdict, arguments, outcome: verdictOutcome)
         // The newest point may be in an unreadable object at the end of this chain or of a later chain.
@@ -140,6 +152,12 @@ package enum BackupCommand: Tool {
                 "to": lost.offsets.upperBound.rawValue - 1,
             ]
         }
+        let gaps = verdict.gaps.map { gap -> JSONValue in
+            [
+                "topic": gap.partition.topic.text, "partition": gap.partition.partition,
+                "from": gap.offsets.lowerBound.rawValue, "to": gap.offsets.upperBound.rawValue - 1,
+            ]
+        }
         let expired: [String] = verdict.expiredTopics.map(\.text)
         let timeline: [JSONValue] = newest.state.timeline.events.map(\.json)
         return [
@@ -148,7 +166,7 @@ package enum BackupCommand: Tool {
             "topics": newest.topicCount, "partitions": newest.partitions.count,
             "groups": newest.groupCount, "omissions": verdict.warnings, "contents": contents,
             "losses": losses, "unread": unread, "damaged": damaged, "timeline": timeline,
-            "expired": expired,
+            "expired": expired, "gaps": gaps,
         ]
     }
 
@@ -198,7 +216,7 @@ package enum BackupCommand: Tool {
             $0.loadPoint(newest.sequence, of: newest.chain, then: $1)
         }
         let verdict = try await backup.verdict(
-            on: source, readsChunks: damagedChains.contains(newest.chain.number))
+            on: source, readsRecords: damagedChains.contains(newest.chain.number), output)
         output.line("The newest point has \(source.point.summary).")
         verdict.print(to: output)
         try await backup.requireAcceptance(of: verdict, arguments, outcome: verdictOutcome)
@@ -258,8 +276,13 @@ extension BackupSession.Notice {
     var sentence: String {
         switch self {
         case .recordsMissed(let partition, let offsets):
-            "Offsets \(offsets.lowerBound.rawValue) to \(offsets.upperBound.rawValue - 1) of \(partition) "
-                + "were deleted from the cluster before they were copied. No restore point contains them."
+            "\(offsets.label(in: partition)) were deleted from the cluster before they were copied. No restore "
+                + "point contains them."
+        case .recordsSkipped(let partition, let offsets):
+            "\(offsets.label(in: partition)) are skipped, because the leader cannot serve them. Run `martlet "
+                + "doctor`. The backup copies the partition again when the leader serves these offsets."
+        case .gapReadable(let partition):
+            "\(partition) is copied again, because the leader now serves offsets that the backup had skipped."
         case .truncated(let partition):
             "The log of \(partition) was truncated or has returned to an earlier state, so it is "
                 + "copied again. Earlier restore points still contain the removed records."

@@ -16,7 +16,7 @@ final class BackupMonitor: Sendable {
         var ageOrigin = SystemClock.monotonic()
         var partitionCount = 0
         var omissions: [String] = []
-        /// The partitions that could not be read for the newest restore point.
+        /// The partitions that could not be read completely for the newest restore point.
         var unread: [TopicPartition] = []
         /// The time of the newest point whose objects have been read back, and that time on the monotonic clock.
         var verified: (time: Timestamp?, ageOrigin: Instant) = (nil, SystemClock.monotonic())
@@ -38,8 +38,8 @@ final class BackupMonitor: Sendable {
                 unread.count > namedPartitionsMax
                 ? " and \(unread.count - namedPartitionsMax) more" : ""
             return
-                "The newest restore point lacks the new records of \(names)\(more), because the backup "
-                + "cannot read them. The log event `backupDelayed` names the cause."
+                "The newest restore point lacks records of \(names)\(more), because the backup "
+                + "cannot read them. The log events `backupDelayed` and `backupLogChanged` name the cause."
         }
     }
 

@@ -11,9 +11,10 @@ internal import ToolKit
 
 /// `martlet backup run`: the process that runs a `BackupService`.
 enum BackupRun {
+    static let locationFlag = Flag(
+        "to", .value("url"),
+        "The location to which `run` writes: s3://bucket/prefix or file:///path.")
     static let flags = [
-        Flag(
-            "to", .value("url"), "The location of the backup: s3://bucket/prefix or file:///path."),
         Flag("once", "Stop after one restore point."),
         Flag("include", .value("regex"), "The topics to copy. Default: all topics."),
         Flag("exclude", .value("regex"), "The topics to leave out."),
@@ -41,7 +42,7 @@ enum BackupRun {
             url: try arguments.required("to"), arguments, on: host, createsDirectory: true)
         if configuration.onceTimeout != nil {
             InterruptHandler.exitOnSignal()
-            try await host.connect(client, within: ToolContext.bootstrapTimeout).close()
+            try await checkCluster(client, arguments, on: host)
         }
         let monitor = BackupMonitor(url: backup.location.url, interval: configuration.interval)
         let server = try serve(monitor, at: arguments.value("http-listener"))
@@ -61,6 +62,23 @@ enum BackupRun {
         host.output.line("The backup has a restore point at \(time.iso8601).")
         if let problem = monitor.unreadPartitionsSentence { throw .failed(problem) }
         return ExitCode.success
+    }
+
+    /// Throws if the cluster is unreachable, or if `--include` matches no topic. A one-time backup would otherwise
+    /// report success after a typing error.
+    private static func checkCluster(
+        _ client: ClientConfiguration, _ arguments: Arguments, on host: ToolContext
+    ) async throws(ToolFailure) {
+        let admin = try await host.connect(client, within: ToolContext.bootstrapTimeout)
+        guard let text = arguments.value("include") else { return await admin.close() }
+        let pattern = try TopicPattern(text)
+        let names = try await requireSuccess(await admin.listTopics()).map(\.name.text).sorted()
+        await admin.close()
+        guard names.contains(where: { pattern.matches($0) }) else {
+            throw .failed(
+                "Nothing was copied, because --include \(text) matches no topic that the backup may describe."
+                    + SpellingSuggestion.line(for: text, among: names))
+        }
     }
 
     private static func configuration(_ arguments: Arguments, timeout: Duration) throws(ToolFailure)

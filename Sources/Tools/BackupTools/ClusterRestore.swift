@@ -24,8 +24,8 @@ package struct ClusterRestore: Sendable {
     /// The cluster ID that the user has chosen, or nil to use the ID of the plan.
     package var chosenClusterID: String?
 
-    /// Finds the restore point that `arguments` select, prints its verdict, and plans the new cluster. Throws if the
-    /// point has a loss that `arguments` do not accept.
+    /// Finds the restore point that `arguments` select, and plans the new cluster. Call `checkPoint()` before a node
+    /// is restored.
     ///
     /// - Parameter bucket: The bucket in which the uploaded records of tiered topics stay, or nil to restore all
     ///   records to the disks.
@@ -57,9 +57,17 @@ package struct ClusterRestore: Sendable {
                 "Warning: The unknown config \(config.name) of \(config.resourceName) is not restored."
             )
         }
+        host.output.flush()
+    }
+
+    /// Reads the records of the point, and prints the verdict. Throws if the point has a loss that the arguments do not
+    /// accept. The verdict covers the partitions of all nodes, so that every node reaches the same decision.
+    package func checkPoint() async throws(ToolFailure) {
+        let isQuick = arguments.has(BackupAccess.quickFlag.name)
         let verdict = try await backup.verdict(
-            on: source, starts: attachment?.localStarts.mapValues(\.offset) ?? [:])
-        verdict.print(to: host.output)
+            on: source, readsRecords: !isQuick,
+            starts: attachment?.localStarts.mapValues(\.offset) ?? [:], host.output)
+        verdict.print(to: host.output, isQuick: isQuick)
         for line in tieringReport { host.output.line(line) }
         host.output.flush()
         try await backup.requireAcceptance(of: verdict, arguments)
@@ -98,7 +106,9 @@ package struct ClusterRestore: Sendable {
 
     package var time: Timestamp { source.point.time }
 
-    private func prepare(
+    /// Throws unless the node's directories can receive the restore. Changes nothing.
+    @discardableResult
+    func prepare(
         _ formatter: StorageFormatter, _ logDirectories: [String]
     ) throws(ToolFailure) -> NodeRestore {
         let directories = RestoreDirectories(
@@ -160,23 +170,22 @@ package struct ClusterRestore: Sendable {
         )
     }
 
-    /// Performs a dry run: reads the objects that the restore would read, and prints the node's partitions and their
-    /// sizes.
+    /// Performs a dry run: reads the manifests that the restore would read, and prints the node's partitions and
+    /// their sizes.
     func printPlan(_ formatter: StorageFormatter, logDirectories: [String])
         async throws(ToolFailure)
     {
         let restore = try prepare(formatter, logDirectories)
         var sizes: [LogID: Int64] = [:]
-        var verdict = RestoreVerdict(source.point)
-        verdict.lostRanges = try await backup.read(
-            restore.selection, in: restore.sequences, of: source.chain
-        ) { object in
-            for case .records(let chunk) in object.parts {
-                sizes[chunk.log, default: 0] += Int64(chunk.batches.count)
+        let selection = restore.selection
+        try await backup.read(
+            selection, in: restore.sequences, of: source.chain, readsChunks: false
+        ) {
+            object in
+            for chunk in object.manifest.chunks where selection.needs(chunk) {
+                sizes[chunk.log, default: 0] += Int64(chunk.size)
             }
         }
-        for lost in verdict.lostRanges { host.output.line("Warning: \(lost.sentence)") }
-        try await backup.requireAcceptance(of: verdict, arguments)
         var rows = [["PARTITION", "REPLICAS", "START", "END", "SIZE"]]
         var needed: [String: Int64] = [:]
         for partition in restore.partitions {

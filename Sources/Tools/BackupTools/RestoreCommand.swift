@@ -23,6 +23,7 @@ package enum RestoreCommand: Tool {
                 "attach",
                 "Leave the uploaded records of tiered topics in the bucket that --config names, instead of "
                     + "restoring them to the disks. The new cluster does not change the bucket."),
+            BackupAccess.quickFlag,
         ] + StorageTool.flags.filter { formatFlagNames.contains($0.name) }
     private static let formatFlagNames = [
         "cluster-id", "standalone", "initial-controllers", "no-initial-controllers",
@@ -89,9 +90,13 @@ package enum RestoreCommand: Tool {
         }
         let logDirectories = node.isBroker ? node.logDirectories : []
         guard !arguments.has("dry-run") else {
+            try await restore.checkPoint()
             try await restore.printPlan(formatter, logDirectories: logDirectories)
             return ExitCode.success
         }
+        // The directories are checked first, because the check of the point can take hours.
+        try restore.prepare(formatter, logDirectories)
+        try await restore.checkPoint()
         try await restore.restoreNode(formatter, logDirectories: logDirectories)
         host.output.line("The new cluster has the ID \(formatter.clusterID).")
         if hasOtherNodes {

@@ -48,7 +48,7 @@ struct RestoreDrill {
                     + "belong to cluster \(clusterID). Check --from and --bootstrap-server.")
         }
         host.output.line("Restore point \(point.time.iso8601): \(point.summary).")
-        let verdict = try await backup.verdict(on: located)
+        let verdict = try await backup.verdict(on: located, readsRecords: true, host.output)
         verdict.print(to: host.output)
         try await backup.requireAcceptance(of: verdict, arguments, outcome: "The drill has failed")
         let start = SystemClock.monotonic()

@@ -6,10 +6,20 @@ internal import ToolKit
 
 extension RestoreVerdict {
     /// The text that every command prints for this verdict.
-    var lines: [String] {
+    private var lines: [String] {
         let rows = topics.map { [$0.name.text, String($0.partitionCount), String($0.offsetCount)] }
+        let restored = Set(topics.map(\.name))
         let lost = (losses + shortenings).map {
-            "\($0.sentence) This point lacks records that --time \($0.before.iso8601) has."
+            let hasReturned = $0.kind == .removed && restored.contains($0.topic)
+            return
+                "\($0.sentence)\(hasReturned ? " A topic of that name was created or restored later." : "") "
+                + "This point lacks records that --time \($0.before.iso8601) has."
+        }
+        let skipped = gaps.map { gap in
+            "\(gap.offsets.label(in: gap.partition)) are missing, because the source cluster could not serve them."
+                + (gap.earlierTime.map {
+                    " This point lacks records that --time \($0.iso8601) has."
+                } ?? "")
         }
         let unread = unreadPartitions.map { $0.unread.sentence(for: $0.partition) }
         let expired = expiredTopics.map {
@@ -17,13 +27,16 @@ extension RestoreVerdict {
                 + "records. To keep them, start the cluster with a large log.retention.check.interval.ms and raise "
                 + "the retention, or use restore --topic."
         }
-        let sentences = [lost, unread, lostRanges.map(\.sentence), expired, warnings].joined()
+        let sentences = [lost, unread, skipped, lostRanges.map(\.sentence), expired, warnings]
+            .joined()
         return TextTable.fitted([["TOPIC", "PARTITIONS", "OFFSETS"]] + rows)
             + sentences.map { "Warning: \($0)" }
     }
 
-    func print(to output: ToolOutput) {
+    /// - Parameter isQuick: Whether the verdict was made without reading the records.
+    func print(to output: ToolOutput, isQuick: Bool = false) {
         for line in lines { output.line(line) }
+        if isQuick { output.line("Because of --quick, this verdict omits corrupt objects.") }
         output.flush()
     }
 }
@@ -34,7 +47,7 @@ extension UnreadPartition {
             return "The backup has never been able to read \(partition) up to its end."
         }
         let cause = "The backup could not read \(partition) after --time \(lastReadTime.iso8601)."
-        if wasEmpty { return "\(cause) The partition was empty at that time." }
+        if wasEmpty { return "\(cause) The partition had no record when it lost its leader." }
         return partition.topic == TopicSelection.offsetsTopic
             ? "\(cause) The groups in that partition have their offsets of that time."
             : "\(cause) Its later records are missing, and transactions that wrote them are incomplete."

@@ -46,7 +46,7 @@ struct TopicRestore {
     }
 
     func run(replicationFactor: Int?) async throws(ToolFailure) {
-        let (filters, size) = try await examineBackup()
+        let (filters, lost, size) = try await examineBackup()
         let admin = try await host.admin(arguments)
         var writer = TopicWriter(
             admin, timeout: try host.clientConfiguration(arguments).operationTimeout)
@@ -61,8 +61,16 @@ struct TopicRestore {
             writer.begin(topic, keepsOffsets: keepsOffsets)
         }
         try await forEachPart("writing") { part in
-            guard case .records(let chunk) = part, let filter = filters[chunk.log] else { return }
-            try await writer.add(filter.committedBatches(in: chunk), to: chunk.log)
+            switch part {
+            case .records(let chunk):
+                guard let filter = filters[chunk.log] else { return }
+                try await writer.add(filter.committedBatches(in: chunk), to: chunk.log)
+            case .lost(let range):
+                // The operator has not accepted the loss of an object that was damaged after the first pass.
+                if !lost.contains(where: { $0.log == range.log && $0.offsets == range.offsets }) {
+                    throw TopicWriter.interruption(range.sentence)
+                }
+            }
         }
         for topic in topics { try writer.add(topic.closingRecords, to: topic.partitions[0].id) }
         try await writer.finish()
@@ -81,23 +89,13 @@ struct TopicRestore {
 
     /// Runs the first pass, prints the verdict, and throws if the verdict has a loss that is not accepted.
     private func examineBackup() async throws(ToolFailure) -> (
-        [LogID: CommittedRecordFilter], size: Int64
+        [LogID: CommittedRecordFilter], lost: [LostRange], size: Int64
     ) {
         var verdict = RestoreVerdict(source.point, topics: Set(topics.map(\.name)))
-        verdict.print(to: host.output)
-        try await backup.requireAcceptance(of: verdict, arguments)
         var filters: [LogID: CommittedRecordFilter] = [:]
-        for topic in topics {
-            for partition in topic.partitions {
-                filters[partition.id] = CommittedRecordFilter(partition.cut)
-            }
-            host.output.line(
-                "Restoring \(counted(topic.partitions.count, "partition")) of \(topic.name) as \(topic.target), and "
-                    + "the offsets of \(counted(topic.groups.count, "group")), "
-                    + "with --time \(source.point.time.iso8601)."
-            )
+        for partition in topics.flatMap(\.partitions) {
+            filters[partition.id] = CommittedRecordFilter(partition.cut)
         }
-        host.output.flush()
         var size: Int64 = 0
         try await forEachPart("finding transactions") { part in
             switch part {
@@ -107,11 +105,19 @@ struct TopicRestore {
             case .lost(let range):
                 filters[range.log]?.abortTransactions(before: range.offsets.lowerBound)
                 verdict.lostRanges.append(range)
-                host.output.line("Warning: \(range.sentence)")
             }
         }
+        verdict.print(to: host.output)
         try await backup.requireAcceptance(of: verdict, arguments)
-        return (filters, size)
+        for topic in topics {
+            host.output.line(
+                "Restoring \(counted(topic.partitions.count, "partition")) of \(topic.name) as \(topic.target), and "
+                    + "the offsets of \(counted(topic.groups.count, "group")), "
+                    + "with --time \(source.point.time.iso8601)."
+            )
+        }
+        host.output.flush()
+        return (filters, verdict.lostRanges, size)
     }
 
     private func forEachPart(_ activity: String, _ body: (ScannedObject.Part) async throws -> Void)

@@ -29,11 +29,18 @@ struct BackupSessionTests {
         _ offset: Int64, at time: Duration = .zero, value: String = "secret",
         epoch: LeaderEpoch = .zero
     ) throws -> Bool {
+        try receive(records(offset, value: value, epoch: epoch), at: time)
+    }
+
+    private func records(_ offset: Int64, value: String = "secret", epoch: LeaderEpoch = .zero)
+        throws
+        -> BackupSession.FetchResult
+    {
         var options = RecordBatchBuilder.Options()
         (options.baseOffset, options.partitionLeaderEpoch) = (Offset(offset), epoch)
         var batch = RecordBatchBuilder(options)
         batch.append(timestamp: Timestamp(0), key: nil, value: SharedBytes(utf8: value))
-        return try receive(.records(try batch.finish()), at: time)
+        return .records(try batch.finish())
     }
 
     @discardableResult
@@ -202,6 +209,31 @@ struct BackupSessionTests {
             Issue.record("the attempt has a cut")
             return
         }
+    }
+
+    @Test
+    func `a key whose chain number would break the order of a listing is not part of a backup`() {
+        let chains = ["999999", "1000000", "4294967295"].map {
+            ObjectName(key: "chain-\($0)/000000000000")?.chain
+        }
+        #expect(chains == [ObjectName.chainMax, nil, nil])
+    }
+
+    @Test mutating func `a gap beyond the limit extends the last gap`() throws {
+        session.gapDelay = .zero
+        session.receive(highWatermarks: [partition: Offset(1_000)], in: topology, now: Timestamp(0))
+        try fetch(0)
+        for index in 0...Int64(BackupSession.gapsMax) {
+            for result in [
+                BackupSession.FetchResult.unreadable(cause: "missing"), try records(2 * index + 2),
+            ] {
+                let next = session.fetch(of: partition, upTo: Offset(1_000), leaderEpoch: .zero)
+                _ = try session.receive(result, of: #require(next), now: Timestamp(0))
+            }
+        }
+        let gaps = session.state.gaps[LogID(0)] ?? []
+        #expect(gaps.count == BackupSession.gapsMax)
+        #expect(gaps.last == Offset(199)..<Offset(202))
     }
 
     @Test mutating func `the selected chunks of an object are read in ranges of limited size`() {

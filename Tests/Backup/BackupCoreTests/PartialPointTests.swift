@@ -9,7 +9,7 @@ import Testing
 struct PartialPointTests {
     private let healthy = TopicPartition("healthy", 0)
     private let failing = TopicPartition("_schemas", 0)
-    private let topology: ClusterTopology
+    private var topology: ClusterTopology
     private var session = BackupSession(chain: 1, chainID: UUID(high: 1, low: 2), clusterID: "c")
     private var ends: [TopicPartition: Offset]
     private var coverage = OffsetCoverage()
@@ -46,7 +46,9 @@ struct PartialPointTests {
     /// Takes a point, and decodes it as a reader would.
     @discardableResult
     private mutating func takePoint(atSecond second: Int64) throws -> RestorePoint {
-        session.receive(highWatermarks: ends.filter { session.includedPartitions.contains($0.key) })
+        session.receive(
+            highWatermarks: ends.filter { session.includedPartitions.contains($0.key) },
+            in: topology, now: Timestamp(second * 1_000))
         session.beginAttempt()
         session.receive(sweep: ends)
         session.receive(settled: [])
@@ -90,7 +92,7 @@ struct PartialPointTests {
     {
         try takePoint(atSecond: 1)
         try copy(to: failing, isTransactional: true)
-        session.receive(highWatermarks: ends)
+        session.receive(highWatermarks: ends, in: topology, now: Timestamp(1_000))
         _ = fail([failing], atSecond: 2)
         for second: Int64 in [12, 17] {
             _ = fail([failing], atSecond: second)
@@ -103,18 +105,47 @@ struct PartialPointTests {
             #expect(RestoreVerdict(point).topicsWithLosses == [failing.topic])
             #expect(RestoreVerdict(point, topics: [healthy.topic]).topicsWithLosses.isEmpty)
         }
-        #expect(session.previousPoint?.chainsOfUnreadPartitions == [1])
+        #expect(session.previousPoint?.neededChains == [1])
     }
 
-    @Test(arguments: [false, true])
-    mutating func `an unread partition is a loss unless it is known to be empty`(wasRead: Bool)
+    /// Each case has the leader and the leader epoch of the partition at the second point, and the time of that point.
+    @Test(
+        arguments: [
+            (true, -1, 1, 12, false), (false, -1, 1, 12, true), (true, 1, 0, 12, true),
+            (true, -1, 3, 12, true), (true, -1, 1, 62, true),
+        ] as [(Bool, Int32, Int32, Int64, Bool)])
+    mutating func `an unread partition is a loss unless it was empty until it lost its leader`(
+        wasRead: Bool, leader: Int32, epoch: Int32, second: Int64, isLoss: Bool
+    ) throws {
+        if wasRead { try takePoint(atSecond: 1) }
+        var partitions = topology.partitions
+        partitions[failing] = ClusterTopology.Partition(
+            topicID: .metadata, leader: BrokerID(leader), leaderEpoch: LeaderEpoch(epoch),
+            replicationFactor: 1)
+        topology = ClusterTopology(
+            clusterID: "c", brokers: topology.brokers, partitions: partitions)
+        for second: Int64 in [2, second] { _ = fail([failing], atSecond: second) }
+        let verdict = RestoreVerdict(try takePoint(atSecond: second))
+        #expect(verdict.unreadPartitions.count == 1)
+        #expect(verdict.topicsWithLosses.isEmpty != isLoss)
+    }
+
+    @Test
+    mutating func `a short lost range aborts only the transactions that may have ended in it`()
         throws
     {
-        if wasRead { try takePoint(atSecond: 1) }
-        for second: Int64 in [2, 12] { _ = fail([failing], atSecond: second) }
-        let verdict = RestoreVerdict(try takePoint(atSecond: 12))
-        #expect(verdict.unreadPartitions.count == 1)
-        #expect(verdict.topicsWithLosses.isEmpty == wasRead)
+        try copy(to: healthy, isTransactional: true)
+        try copy(to: healthy)
+        let (manifest, chunks) = session.takeObject()
+        let chunk = ObjectManifest.Chunk(
+            log: chunks[1].log, offsets: chunks[1].offsets, size: 0, checksum: 0)
+        let damage = ObjectDamage(
+            manifest.name, .missing(manifest.name), chunks: [chunk], state: session.state)
+        let lost = LostRange(
+            log: chunk.log, partition: healthy, offsets: chunk.offsets, damage: damage)
+        let batches = try lost.replacementBatches(
+            aborting: [(ProducerID(7), 0), (ProducerID(8), 0)], leaderEpoch: .zero)
+        #expect(try batches.map { try RecordBatchView($0).producerID } == [ProducerID(8)])
     }
 
     @Test mutating func `a restore reserves schema IDs above the highest ID of each context`()

@@ -63,13 +63,16 @@ struct RestoreVerdictTests {
                 ObjectManifest.Chunk(log: id, offsets: copied..<end, size: 1, checksum: 0))
         }
         if format == 2 {
+            let comparison = CopyComparison(
+                of: WrittenPoint(manifest, next), after: previous,
+                .init(repeatedLogs: compactedLogs))
             next.timeline = BackupTimeline(
                 of: WrittenPoint(manifest, next), after: previous, interval: .seconds(5),
-                compactedLogs: compactedLogs, oldestChain: oldestChain)
+                comparison: comparison, oldestChain: oldestChain)
         }
         let changes = next.changes(since: manifest.isCheckpoint ? BackupState() : state)
-        // The empty timeline and the later fields have 16 bytes, which format 1 lacks.
-        manifest.stateChanges = format == 2 ? changes : changes[0..<changes.count - 16]
+        // The empty timeline and the later fields have 20 bytes, which format 1 lacks.
+        manifest.stateChanges = format == 2 ? changes : changes[0..<changes.count - 20]
         try state.apply(manifest)
         previous = WrittenPoint(manifest, state)
         points.append(try RestorePoint(manifest, state))

@@ -22,7 +22,7 @@ from support.pages import BASE, Page
 from support.schemas.schema_registry import Registry, record_schema
 from support.storage.backups import LIMIT, BackupTestCase, OneBroker, read
 from support.storage.small_disk import MIB
-from support.storage.tiering import TIERED_TOPIC, TieredCluster, read_numbers
+from support.storage.tiering import TIERED_TOPIC, TieredCluster, objects_in, read_numbers
 
 
 class Contents(OneBroker):
@@ -302,7 +302,7 @@ class Contents(OneBroker):
         for topic in ("secret", "skipped"):
             self.source.create_topic(topic, 1)
             self.fill(topic, "s")
-        commit(self.source, ["billing"], "orders", [7, 0])
+        commit(self.source, ["billing", "private"], "orders", [7, 0])
         self.back_up(self.source, "--include", "orders")
         self.assertEqual(self.listing()["topics"], 1)
         self.fill("orders", "b")
@@ -312,14 +312,17 @@ class Contents(OneBroker):
             result.result(LIMIT)
         topics = ["--topic=secret", "--topic=__consumer_offsets"]
         self.admin("acls", "--add", "--allow-principal=User:ANONYMOUS", "--operation=Describe", *topics)
-        self.admin("acls", "--add", "--allow-principal=User:ada", "--operation=Read", "--topic=hidden")
+        self.admin(
+            "acls", "--add", "--allow-principal=User:ada", "--operation=Read", "--topic=hidden", "--group=private"
+        )
         self.admin(
             "configs", "--alter", "--entity-type=users", "--entity-name=ada", "--add-config=SCRAM-SHA-256=[password=p]"
         )
         self.assertIn("Offsets 10 to 14 of orders-0", self.back_up(self.source, "--exclude", "skip.*").stderr)
         listing = self.listing()
         self.assertEqual((listing["topics"], listing["groups"]), (1, 1))
-        for omission in ("credentials of ada", "topics secret", "cannot read __consumer_offsets", "describe hidden"):
+        unreadable = ("topics secret", "cannot read __consumer_offsets", "describe hidden", "groups private")
+        for omission in ("credentials of ada", *unreadable):
             self.assertIn(omission, " ".join(listing["omissions"]))
         verify, accept = ["backup", "verify", "--from", self.url], ["--accept-loss", "orders"]
         self.assertIn("lacks records of orders", self.refused(*verify))
@@ -404,6 +407,16 @@ class ChangedHistory(OneBroker):
     def test_a_resumed_backup_detects_a_broker_that_has_returned_from_a_snapshot(self):
         self.reuse_offsets(lambda: self.back_up(self.source))
 
+    def test_a_new_chain_detects_a_broker_that_has_returned_from_a_snapshot(self):
+        def back_up():
+            if objects := self.objects():
+                # The damaged object is the last object of its chain, so the next run starts a new chain.
+                pathlib.Path(objects[-1][:-1] + "1").write_text("damaged")
+            self.back_up(self.source)
+
+        self.reuse_offsets(back_up)
+        self.assertEqual(len(self.listing()["chains"]), 2)
+
     def test_a_running_backup_detects_a_broker_that_has_returned_from_a_snapshot(self):
         backup = self.start_backup(self.source)
 
@@ -464,18 +477,54 @@ class TieredTopic(BackupTestCase):
         self.start_restored(target)
         self.assertEqual(read_numbers(client_settings(target), "events"), {number: number for number in range(60)})
 
+    def test_a_missing_remote_segment_costs_only_its_records_and_only_until_it_returns(self):
+        bucket = os.path.join(self.scratch, "bucket")
+        os.mkdir(bucket)
+        source = self.enterContext(TieredCluster(1, f"file://{bucket}")).start(LIMIT)
+        source.create_tiered_topic("events")
+        segment = objects_in(bucket, "events", "log")[1]
+        moved = shutil.move(segment, self.scratch)
+        self.assertIn("Offsets 26 to 51 of events-0 are skipped", self.back_up(source, check=False).stderr)
+        incomplete = self.listing()
+        self.assertEqual(incomplete["gaps"], [{"topic": "events", "partition": 0, "from": 26, "to": 51}])
+        shutil.move(moved, segment)
+        self.until("a complete point", lambda: self.back_up(source, check=False).returncode == 0)
+        self.assertRegex(self.tool("backup", "verify", "--from", self.url).stdout, r"events +1 +100\n$")
+
+        target = self.enterContext(Cluster(1, PORT_BASE + 10, **SINGLE_NODE))
+        restore = ["restore", "--from", self.url, "-c", target.nodes[1].config, "--time", incomplete["newest"]]
+        self.assertIn("lacks records of events", self.tool(*restore, check=False).stderr)
+        self.tool(*restore, "--accept-loss", "events")
+        self.start_restored(target)
+        self.assertEqual(list(read_numbers(client_settings(target), "events")), [*range(26), *range(52, 100)])
+
 
 class OfflinePartition(BackupTestCase):
-    def test_a_partition_without_a_leader_costs_only_its_own_new_records(self):
+    def start_source(self, **leaders):
+        """Starts two brokers, of which only the first is a controller, and creates each topic on its leader."""
         source = self.enterContext(Cluster(2, **SINGLE_NODE))
         first, second = source.nodes.values()
         quorum = {"controller_quorum_voters": first.properties["controller.quorum.voters"].split(",")[0]}
         first.write_config(**quorum)
         second.write_config(**quorum, process_roles="broker", listeners=second.properties["listeners"].split(",")[0])
         source.start(LIMIT)
-        for topic, broker in (("orders", "1"), ("scratch", "2")):
+        for topic, broker in leaders.items():
             create = ["--create", "--topic", topic, "--replica-assignment", broker]
             self.tool("topics", "--bootstrap-server", source.bootstrap, *create)
+        return source, second
+
+    def test_an_offline_partition_that_was_empty_is_a_loss_only_if_it_got_a_record_after_the_last_point(self):
+        source, second = self.start_source(orders="1", unused="2", used="2")
+        self.start_backup(source, interval_ms=7000)
+        self.until("a restore point", lambda: self.listing()["newest"])
+        produce(source, "used", [{"value": "first"}])
+        second.terminate()
+        self.until("a point without the partitions", lambda: self.listing()["unread"])
+        self.assertIn("lacks records of used.", self.tool("backup", "list", "--from", self.url, check=False).stderr)
+
+    def test_a_partition_without_a_leader_costs_only_its_own_new_records(self):
+        source, second = self.start_source(orders="1", scratch="2")
+        for topic in "orders", "scratch":
             produce(source, topic, [{"value": "before"}])
         self.back_up(source)
         complete = self.listing()["newest"]

@@ -75,6 +75,8 @@ class BadInput(OneBroker):
         self.assertRegex(self.refused("backup", "verify", "--from", self.url), f"is corrupt.*{first}")
         self.assertRegex(self.refused(*restore, "--dry-run"), f"is corrupt.*{first}")
         self.assertRegex(self.refused(*restore), f"is corrupt.*{first}")
+        self.assertFalse(os.path.exists(self.node.properties["log.dirs"]))
+        self.assertRegex(self.refused(*restore, "--quick"), f"is corrupt.*{first}")
         self.assertIn("a restore has not finished", self.refused("server-start", self.node.config))
         self.assertIn(
             "a restore has not finished", self.refused("storage", "format", "-t", "id", "-c", self.node.config)
@@ -155,7 +157,7 @@ class BadInput(OneBroker):
         restore = ["restore", "--from", self.url, "-c", self.cluster(1).nodes[1].config]
         run = ["backup", "run", "--bootstrap-server", self.source.bootstrap, "--to", self.url, "--once"]
         for command in (restore, [*restore, "--time", times[4]], ["backup", "verify", "--from", self.url], run):
-            self.assertRegex(self.refused(*command), f"has backup format 5.*nearest point.*{times[1]}")
+            self.assertRegex(self.refused(*command), f"has backup format 6.*nearest point.*{times[1]}")
         self.tool(*restore, "--time", times[1])
 
     def test_the_nearest_point_is_in_the_previous_chain_if_the_first_object_of_a_chain_is_corrupt(self):
@@ -205,6 +207,31 @@ class BadInput(OneBroker):
         self.until("the warning", lambda: re.search("within 700 ms.*Check that the brokers run", log.read_text()))
         self.start_restored(self.source)
         self.until("a restore point", lambda: self.listing()["newest"])
+
+    def test_a_mistyped_command_fails_with_advice_and_writes_nothing(self):
+        self.assertRegex(self.back_up(self.source, "--include", "ordrs", check=False).stderr, "(?s)no topic.*orders")
+        self.assertEqual(self.objects(), [])
+        for arguments, advice in (
+            (["--to", self.url, "--once"], "a subcommand is required"),
+            (["list", "--to", self.url], "Pass the location with --from"),
+            (["list", "--from", f"{self.url}/absent"], "names an existing bucket or directory"),
+        ):
+            done = self.tool("backup", *arguments, check=False)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn(advice, done.stderr)
+
+    @unittest.skipIf(SKIP_REASON, SKIP_REASON)
+    def test_a_one_time_backup_keeps_its_timeout_while_the_store_is_full(self):
+        disk = SmallDisk(os.path.join(self.scratch, "disk"))
+        self.addCleanup(disk.unmount)
+        self.url = f"file://{disk.directory}/backup"
+        self.back_up(self.source)
+        self.fill("orders", "large", size=100_000)
+        disk.fill(leave=2 * MIB)
+        start = time.monotonic()
+        self.assertIn("not full", self.back_up(self.source, "--timeout-ms", "2000", check=False).stderr)
+        # Without the timeout, the attempts of one upload take more than 20 seconds.
+        self.assertLess(time.monotonic() - start, 15)
 
     @unittest.skipIf(SKIP_REASON, SKIP_REASON)
     def test_a_restore_continues_after_the_disk_was_full(self):

@@ -112,8 +112,14 @@ class Salvage(OneBroker):
                 verified = self.tool("backup", "verify", "--from", self.url, check=False)
                 self.assertRegex(verified.stdout, report)
                 self.assertIn("The damage affects records of payments.", verified.stderr)
-                for command in (restore, [*restore, "--dry-run"]):
-                    self.assertIn("--accept-loss 'payments'", self.refused(*command))
+                verdicts = set()
+                for command in (restore, [*restore, "--dry-run"], ["backup", "list", "--from", self.url]):
+                    done = self.tool(*command, check=False)
+                    self.assertEqual(done.returncode, 1)
+                    self.assertIn("--accept-loss 'payments'", done.stderr)
+                    verdicts.add(done.stdout[done.stdout.index("TOPIC") :])
+                self.assertEqual(len(verdicts), 1, verdicts)
+                self.assertRegex(verdicts.pop(), rf"payments +1 +4\nWarning: .*{report}")
                 topic = ["restore", "--from", self.url, "--bootstrap-server", self.source.bootstrap, "--topic"]
                 self.tool(*topic, "orders", "--as", f"orders{number}")
                 self.assertEqual(read(self.source, f"orders{number}"), orders)

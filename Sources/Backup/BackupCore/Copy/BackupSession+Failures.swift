@@ -12,8 +12,32 @@ extension BackupSession {
     package mutating func beginPass() { leftOut = [] }
 
     /// Receives the high watermarks up to which a copy pass fetches the logs.
-    package mutating func receive(highWatermarks: [TopicPartition: Offset]) {
-        for (partition, offset) in highWatermarks { trackers[partition]?.knownEnd = offset }
+    package mutating func receive(
+        highWatermarks: [TopicPartition: Offset], in topology: ClusterTopology, now: Timestamp
+    ) {
+        for partition in partitions {
+            let earlier = trackers[partition]?.emptyLog
+            trackers[partition]?.emptyLog = topology.partitions[partition].flatMap { found in
+                guard let end = highWatermarks[partition] else {
+                    return earlier?.updated(with: found, now: now)
+                }
+                return end == .zero ? EmptyLog(at: now, leaderEpoch: found.leaderEpoch) : nil
+            }
+        }
+        planChecks(highWatermarks: highWatermarks, now: now)
+    }
+
+    /// The partitions that have a leader and have never had a record, in ascending order.
+    package var emptyPartitions: [TopicPartition] {
+        includedPartitions.filter { trackers[$0]?.emptyLog != nil }
+    }
+
+    /// Receives the high watermarks that the leaders of `emptyPartitions` have reported between two rounds.
+    package mutating func receive(watched ends: [TopicPartition: Offset], now: Timestamp) {
+        for (partition, end) in ends {
+            trackers[partition]?.emptyLog?.time = now
+            if end != .zero { trackers[partition]?.emptyLog = nil }
+        }
     }
 
     /// Records that partitions cannot be read. Leaves these partitions out of the current round if each has been
@@ -57,8 +81,7 @@ extension BackupSession {
             state.unreadPartitions[partition] = UnreadPartition(
                 lastReadTime: earlier?.lastReadTime ?? last?.time ?? .none,
                 lastReadChain: earlier?.lastReadChain ?? last?.chain ?? -1,
-                wasEmpty: trackers[partition]?.knownEnd.map { $0 == .zero } ?? earlier?.wasEmpty
-                    ?? false)
+                wasEmpty: trackers[partition]?.emptyLog?.isOffline == true)
         }
     }
 

@@ -17,6 +17,8 @@ package struct BackupSession {
         package let lastFetchedEpoch: LeaderEpoch
         /// The epoch of the leader to which the fetch is sent.
         package let leaderEpoch: LeaderEpoch
+        /// True if the fetch belongs to `LogProbes`, and does not continue the copy.
+        var isProbe = false
 
         package init(
             partition: TopicPartition, offset: Offset, lastFetchedEpoch: LeaderEpoch,
@@ -33,6 +35,8 @@ package struct BackupSession {
         case diverged
         case outOfRange
         case accessDenied
+        /// The leader cannot serve the offset, for example because a remote segment is missing.
+        case unreadable(cause: String)
     }
 
     /// An event that the operator needs to know about.
@@ -43,6 +47,10 @@ package struct BackupSession {
         case truncated(TopicPartition)
         /// Compaction may have removed tombstones or markers before they were copied, so the partition is copied again.
         case compactedAhead(TopicPartition)
+        /// The leader could not serve these offsets, so the copy has a gap.
+        case recordsSkipped(TopicPartition, Range<Offset>)
+        /// The leader serves offsets of a gap again, so the partition is copied again.
+        case gapReadable(TopicPartition)
         /// The topic was deleted, no longer matches the topic filter, or the backup has lost the permission to read it.
         case topicRemoved(Identifier)
     }
@@ -77,12 +85,13 @@ package struct BackupSession {
     package var previousPoint: WrittenPoint?
     /// The lowest number of a chain that the location still has. The timeline keeps the events from that chain on.
     package var oldestChain = Int64.max
-    /// The logs that were replaced since the previous point, because compaction overtook the backup.
-    private var compactedLogs: Set<LogID> = []
+    /// The time for which an offset must fail before the copy skips it, and the time between two checks of a gap.
+    package var gapDelay = Duration.seconds(20)
+    var evidence = CopyComparison.Evidence()
     private var connectionCount = 0
     private var storedState: BackupState
     private var pendingChunks: [LogChunk] = []
-    private var notices: [Notice] = []
+    var notices: [Notice] = []
 
     /// Starts a chain.
     package init(chain: Int64, chainID: UUID, clusterID: String) {
@@ -189,13 +198,13 @@ package struct BackupSession {
         state.nextLogID = LogID(state.nextLogID.rawValue + 1)
     }
 
-    private mutating func copyAgain(_ log: ArchivedLog, because notice: Notice, now: Timestamp) {
+    mutating func copyAgain(_ log: ArchivedLog, because notice: Notice, now: Timestamp) {
         notices.append(notice)
-        if notice == .compactedAhead(log.partition), let id = logIDs[log.partition] {
-            compactedLogs.insert(id)
+        if notice != .truncated(log.partition), let id = logIDs[log.partition] {
+            evidence.repeatedLogs.insert(id)
         }
         startCopy(of: log.partition, log.topicID, log.replicationFactor, now: now)
-        trackers[log.partition]?.isRepeatedCopy = notice == .compactedAhead(log.partition)
+        trackers[log.partition]?.isRepeatedCopy = notice != .truncated(log.partition)
     }
 
     // MARK: Copying
@@ -241,17 +250,21 @@ package struct BackupSession {
         return true
     }
 
-    /// Returns the fetch that a log needs to reach `target`, or to check for truncation. Returns nil if the log needs
-    /// no fetch.
+    /// Returns the fetch that a log needs to reach `target`, to check for truncation or to run a probe. Returns nil
+    /// if the log needs no fetch.
     package func fetch(
         of partition: TopicPartition, upTo target: Offset, leaderEpoch: LeaderEpoch
     ) -> Fetch? {
         guard let tracker = trackers[partition] else { return nil }
-        let progress = tracker.progress
-        guard progress.position < target || tracker.confirmedEpoch != leaderEpoch else {
-            return nil
+        let isCopying = tracker.progress.position < target || tracker.confirmedEpoch != leaderEpoch
+        let check = isCopying ? nil : nextCheck(of: tracker).map { tracker.probes.checks[$0] }
+        guard let offset = tracker.probes.search?.nextOffset ?? check?.offset else {
+            return isCopying ? tracker.nextFetch(leaderEnd: target, leaderEpoch: leaderEpoch) : nil
         }
-        return tracker.nextFetch(leaderEnd: target, leaderEpoch: leaderEpoch)
+        var probe = Fetch(
+            partition: partition, offset: offset, lastFetchedEpoch: .none, leaderEpoch: leaderEpoch)
+        probe.isProbe = true
+        return probe
     }
 
     /// Returns true if a log may be fetched from `leader`. A response from a stale leader, or for a recreated topic,
@@ -270,6 +283,13 @@ package struct BackupSession {
         let partition = fetch.partition
         guard let log = trackers[partition]?.log else { return false }
         switch result {
+        case .records(let records) where fetch.isProbe:
+            return try receive(probed: records, of: fetch, now: now)
+        case .unreadable where fetch.isProbe: return try receive(probed: nil, of: fetch, now: now)
+        case .outOfRange where fetch.isProbe: break
+        case .unreadable(let cause):
+            try receiveFailure(of: fetch, cause: cause, now: now)
+            return true
         case .records(let records):
             if let offset = trackers[partition]?.comparisonOffset(in: fetch.leaderEpoch) {
                 guard offset == fetch.offset,
@@ -287,12 +307,29 @@ package struct BackupSession {
                 }
             }
             trackers[partition]?.confirmedEpoch = fetch.leaderEpoch
-            return try copy(records, of: log, now: now)
+            return try copyIntactBatches(records, of: fetch, log, now: now)
         case .diverged: copyAgain(log, because: .truncated(partition), now: now)
         case .outOfRange: trackers[partition]?.outOfRangeOffset = fetch.offset
         case .accessDenied: deniedTopics.insert(partition.topic)
         }
         return false
+    }
+
+    /// Copies the batches of a response. A corrupt batch counts as an offset that the leader cannot serve.
+    private mutating func copyIntactBatches(
+        _ records: SharedBytes, of fetch: Fetch, _ log: ArchivedLog, now: Timestamp
+    ) throws(BackupError) -> Bool {
+        do {
+            let mayContinue = try copy(records, of: log, now: now)
+            if !records.isEmpty { trackers[log.partition]?.probes.failure = nil }
+            return mayContinue
+        } catch {
+            let intact = IntactBatches(records)
+            guard intact.isFollowedByDamage else { throw error }
+            guard intact.first == nil else { return try copy(intact.bytes, of: log, now: now) }
+            try receiveFailure(of: fetch, cause: "the batch is corrupt", now: now)
+            return true
+        }
     }
 
     private mutating func copy(
@@ -313,6 +350,13 @@ package struct BackupSession {
                 return false
             }
         }
+        store(read, of: partition, from: from)
+        return true
+    }
+
+    /// Adds batches that a tracker has read to the next object.
+    mutating func store(_ read: LogTracker.Read, of partition: TopicPartition, from: Offset) {
+        guard let tracker = trackers[partition] else { return }
         state.maxProducerID = max(state.maxProducerID, read.maxProducerID)
         state.highestSchemaIDs.merge(read.highestSchemaIDs, uniquingKeysWith: max)
         if let id = logIDs[partition], !read.batches.isEmpty {
@@ -325,7 +369,6 @@ package struct BackupSession {
                 state.retentionSummaries[id]?.isRestored = true
             }
         }
-        return true
     }
 
     /// Returns true if compaction may have removed tombstones or transaction markers that apply to copied records.
@@ -361,7 +404,9 @@ package struct BackupSession {
         (state.logs, state.progress, state.lastBatches, state.logStarts) = ([:], [:], [:], [:])
         let earlier = state
         (state.retentionSummaries, state.copiedBytes, state.copyStarts) = ([:], [:], [:])
+        state.gaps = [:]
         for (partition, id) in logIDs {
+            state.gaps[id] = earlier.gaps[id]
             state.logs[id] = trackers[partition]?.log
             state.progress[id] = trackers[partition]?.progress
             state.lastBatches[id] = trackers[partition]?.lastBatch
@@ -396,9 +441,12 @@ package struct BackupSession {
         (head.newestPointTime, head.newestPointSequence) = (time, sequence)
         head.newestClockTime = clockTime
         head.pointCount += 1
+        let comparison = CopyComparison(
+            of: WrittenPoint(head, state), after: previousPoint, evidence)
+        state.earlierCopies = comparison.open
         state.timeline = BackupTimeline(
             of: WrittenPoint(head, state), after: previousPoint, interval: interval,
-            compactedLogs: compactedLogs, oldestChain: oldestChain)
-        (previousPoint, compactedLogs) = (WrittenPoint(head, state), [])
+            comparison: comparison, oldestChain: oldestChain)
+        (previousPoint, evidence) = (WrittenPoint(head, state), CopyComparison.Evidence())
     }
 }

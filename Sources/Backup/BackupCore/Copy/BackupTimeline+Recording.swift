@@ -18,11 +18,11 @@ extension BackupTimeline {
     /// - Parameters:
     ///   - old: The previous point, which can belong to an earlier chain, or nil for the first point of a backup.
     ///   - interval: The configured time between two points.
-    ///   - compactedLogs: The logs of `old` that were copied again only because compaction overtook the backup.
+    ///   - comparison: The comparison of the copies in `new` with the copies that they replace.
     ///   - oldestChain: The lowest number of a chain that has not been deleted.
     init(
         of new: WrittenPoint, after old: WrittenPoint?, interval: Duration,
-        compactedLogs: Set<LogID>, oldestChain: Int64 = .max
+        comparison: CopyComparison, oldestChain: Int64 = .max
     ) {
         self.init()
         pointDistanceMaxMs = max(
@@ -40,8 +40,9 @@ extension BackupTimeline {
         if !old.state.timeline.isRecorded { add(.timelineStarted) }
         if (new.clockTime - old.clockTime).inMilliseconds > pointDistanceMaxMs { add(.outage) }
         if old.chain == new.chain, new.clockTime < old.clockTime { add(.clockSetBack) }
-        if old.chain != new.chain || old.state.logs != new.state.logs {
-            added += Self.topicEvents(from: old, to: new, compactedLogs: compactedLogs)
+        if old.chain != new.chain || old.state.logs != new.state.logs || !comparison.rewound.isEmpty
+        {
+            added += Self.topicEvents(from: old, to: new, rewound: comparison.rewound)
         }
         let firstKey = (entries.keys.max() ?? Self.unlistedKey) + 1
         added += mergeRepeatedDeletions(Self.deletions(from: old, to: new), at: new.clockTime)
@@ -53,7 +54,7 @@ extension BackupTimeline {
     }
 
     private static func topicEvents(
-        from old: WrittenPoint, to new: WrittenPoint, compactedLogs: Set<LogID>
+        from old: WrittenPoint, to new: WrittenPoint, rewound: [Identifier: [EarlierCopy]]
     ) -> [Event] {
         let (oldTopics, newTopics) = (old.state.partitionsByTopic, new.state.partitionsByTopic)
         let configs: [Identifier: [String: String]]
@@ -63,21 +64,10 @@ extension BackupTimeline {
             // Without the retention configs, no loss expires. A restore of this point reports the damaged settings.
             configs = [:]
         }
-        func isRewound(_ earlier: RestorePoint.Partition, _ later: RestorePoint.Partition) -> Bool {
-            let isShorter = later.cut.offsets.upperBound < earlier.cut.offsets.upperBound
-            // The old chain keeps running until the new chain has its first point, so that point can be slightly behind
-            // the old chain's last point. A shorter log therefore proves a rewind only if the new chain started to copy
-            // the log after the old chain's last point.
-            guard old.chain == new.chain else {
-                return isShorter && old.clockTime < later.log.startTime
-                    && new.state.unreadPartitions[later.log.partition] == nil
-            }
-            return later.id != earlier.id && (isShorter || !compactedLogs.contains(earlier.id))
-        }
         var events: [Event] = []
         for topic in Set(oldTopics.keys).union(newTopics.keys).sorted() {
             let (earlier, later) = (oldTopics[topic] ?? [], newTopics[topic] ?? [])
-            var affected = earlier
+            var affected = old.largestCopies(of: earlier)
             let kind: Event.Kind
             if earlier.isEmpty {
                 kind = .added
@@ -86,22 +76,16 @@ extension BackupTimeline {
             } else if earlier[0].log.topicID != later[0].log.topicID {
                 kind = .recreated
             } else {
-                kind = .rewound
-                affected =
-                    zip(earlier, later).filter { isRewound($0.0, $0.1) }.map(\.0)
-                    + Array(earlier.dropFirst(later.count))
+                (kind, affected) = (.rewound, rewound[topic] ?? [])
                 if affected.isEmpty { continue }
             }
-            let count = affected.offsetCount
-            let expiry =
-                RetentionLimits(configs: configs[topic] ?? [:])?.expiry(ofRecordAt: new.clockTime)
-                ?? never
-            events.append(
-                Event(
-                    kind: kind, chain: old.chain, before: old.time, after: new.time, topic: topic,
-                    topicID: earlier.first?.log.topicID ?? .zero, offsetCount: count,
-                    endOffsetSum: affected.endOffsetSum,
-                    lossExpiry: count > 0 ? expiry : .none))
+            var event = Event(kind, of: affected, from: old, to: new)
+            (event.topic, event.topicID) = (topic, earlier.first?.log.topicID ?? .zero)
+            if event.offsetCount > 0 {
+                let limits = RetentionLimits(configs: configs[topic] ?? [:])
+                event.lossExpiry = limits?.expiry(ofRecordAt: new.clockTime) ?? never
+            }
+            events.append(event)
         }
         return events
     }
@@ -112,35 +96,37 @@ extension BackupTimeline {
         let hasChanged = new.state.cuts.contains {
             $0.value.offsets.lowerBound != old.state.cuts[$0.key]?.offsets.lowerBound
         }
-        guard hasChanged else { return [] }
+        guard hasChanged || old.chain != new.chain else { return [] }
         let newTopics = new.state.partitionsByTopic
         return old.state.partitionsByTopic.sorted { $0.key < $1.key }.compactMap { topic, earlier in
             guard let later = newTopics[topic], later[0].log.topicID == earlier[0].log.topicID,
                 !topic.text.hasSuffix(repartitionSuffix)
             else { return nil }
-            var removed: [RestorePoint.Partition] = []
+            var removed: [EarlierCopy] = []
             var expiry = Timestamp.none
             for (earlier, later) in zip(earlier, later) {
                 let start = later.cut.offsets.lowerBound
-                let offsets = earlier.cut.offsets.clamped(to: .zero..<start)
-                guard !offsets.isEmpty else { continue }
-                removed.append(earlier.limited(to: offsets))
-                var summary = old.state.retentionSummaries[earlier.id]
-                summary?.update(
-                    logStart: offsets.lowerBound,
-                    limits: new.state.retentionSummaries[later.id]?.limits)
-                let kept = summary?.expiry(
-                    ofRecordsBelow: start, remainingBytes: new.state.remainingBytes(of: later.id),
-                    now: new.clockTime)
-                expiry = max(expiry, kept ?? .none)
+                var parts: [EarlierCopy] = []
+                for var copy in old.copies(of: earlier.id) {
+                    copy.offsets = copy.offsets.clamped(to: .zero..<start)
+                    guard !copy.offsets.isEmpty else { continue }
+                    parts.append(copy)
+                    var summary = copy.summary
+                    summary.update(
+                        logStart: copy.offsets.lowerBound,
+                        limits: new.state.retentionSummaries[later.id]?.limits)
+                    let kept = summary.expiry(
+                        ofRecordsBelow: start,
+                        remainingBytes: new.state.remainingBytes(of: later.id),
+                        now: new.clockTime)
+                    expiry = max(expiry, kept ?? .none)
+                }
+                removed += parts.max { $0.offsetCount < $1.offsetCount }.map { [$0] } ?? []
             }
-            guard expiry != .none || removed.offsetCount > earlier.offsetCount / 2 else {
-                return nil
-            }
-            return Event(
-                kind: expiry == .none ? .shortened : .deletedEarly, chain: old.chain,
-                before: old.time, after: new.time, topic: topic, topicID: earlier[0].log.topicID,
-                offsetCount: removed.offsetCount, lossExpiry: expiry)
+            var event = Event(
+                expiry == .none ? .shortened : .deletedEarly, of: removed, from: old, to: new)
+            (event.topic, event.topicID, event.lossExpiry) = (topic, earlier[0].log.topicID, expiry)
+            return expiry != .none || event.offsetCount > earlier.offsetCount / 2 ? event : nil
         }
     }
 
@@ -202,6 +188,22 @@ extension BackupTimeline {
             sum.offsetCount = sum.offsetCount.addingWithinFormatLimit(event.offsetCount)
             sum.lossExpiry = max(sum.lossExpiry, event.lossExpiry)
             entries[Self.unlistedKey] = sum
+        }
+    }
+}
+
+extension BackupTimeline.Event {
+    /// Creates an event that has removed `copies`. The event starts at the last point that has all these copies.
+    fileprivate init(
+        _ kind: Kind, of copies: [EarlierCopy], from old: WrittenPoint, to new: WrittenPoint
+    ) {
+        let oldest = copies.min { $0.time < $1.time }
+        self.init(
+            kind: kind, chain: oldest?.chain ?? old.chain, before: oldest?.time ?? old.time,
+            after: new.time)
+        for copy in copies {
+            offsetCount = offsetCount.addingWithinFormatLimit(copy.offsetCount)
+            endOffsetSum = endOffsetSum.addingWithinFormatLimit(copy.offsets.upperBound.rawValue)
         }
     }
 }

@@ -53,9 +53,9 @@ package struct LogTracker {
     /// True if an earlier process started this copy or a copy pass left this log out, and the log has not caught up
     /// yet.
     var isBehind = false
-    /// The high watermark from the last copy pass in which the leader responded, or nil if the leader has not responded
-    /// since this process started.
-    var knownEnd: Offset?
+    /// The observation that the log has never had a record, or nil if the log may have records.
+    var emptyLog: EmptyLog?
+    var probes = LogProbes()
     /// The runs that have ended since `holdChanges()`.
     private var finishedRuns: [TransactionRun] = []
     /// The non-transactional offset commits that were read since `holdChanges()`.
@@ -162,16 +162,24 @@ package struct LogTracker {
 
     /// Compares the last copied batch with the first batch of a fetch at `comparisonOffset(in:)`.
     package func compare(with records: SharedBytes) throws(BackupError) -> Comparison {
+        try lastBatch.map { batch throws(BackupError) in try compare(batch, with: records) }
+            ?? .equal
+    }
+
+    /// Compares a copied batch with the first batch of a fetch at the last offset of that batch.
+    func compare(_ batch: BatchFingerprint, with records: SharedBytes) throws(BackupError)
+        -> Comparison
+    {
         var sequence = RecordBatchSequence(records)
         let found: RecordBatchView?
         do { found = try sequence.next() } catch {
             throw BackupError("The last copied batch of \(log.partition) cannot be read: \(error).")
         }
         guard let first = found else { return .unknown }
-        if BatchFingerprint(lastOffset: first.lastOffset, crc: first.crc) == lastBatch {
+        if BatchFingerprint(lastOffset: first.lastOffset, crc: first.crc) == batch {
             return .equal
         }
-        let isCompacted = first.baseOffset >= progress.position || !first.header.hasAllRecords
+        let isCompacted = first.baseOffset > batch.lastOffset || !first.header.hasAllRecords
         return isCompacted ? .compacted : .different
     }
 

@@ -16,8 +16,32 @@ package struct WrittenPoint: Sendable {
         self.state = state
     }
 
-    /// The chains that have the last copy of a partition that this point could not read. Retention keeps these chains.
-    package var chainsOfUnreadPartitions: Set<Int64> {
+    /// The chains that have records which this point lacks because the backup could not read them. Retention keeps
+    /// these chains.
+    package var neededChains: Set<Int64> {
         Set(state.unreadPartitions.values.filter { !$0.wasEmpty }.map(\.lastReadChain))
+            .union(state.earlierCopies.values.joined().map(\.chain))
+    }
+
+    /// Returns the earlier copies that a log of this point has not been compared with, followed by the log's own copy.
+    func copies(of id: LogID) -> [EarlierCopy] {
+        let own = state.cuts[id].map {
+            EarlierCopy(
+                chain: chain, time: time, offsets: $0.offsets,
+                gaps: state.gaps(of: id, within: $0.offsets), lastBatch: state.lastBatches[id],
+                summary: state.retentionSummaries[id] ?? RetentionSummary())
+        }
+        return (state.earlierCopies[id] ?? []) + (own.map { [$0] } ?? [])
+    }
+
+    /// Returns the copies of a log with which the log `successor` of the next point must be compared. The result omits
+    /// the log's own copy if the next point continues that copy.
+    func copies(of id: LogID, replacedBy successor: LogID, inChain next: Int64) -> [EarlierCopy] {
+        chain == next && id == successor ? state.earlierCopies[id] ?? [] : copies(of: id)
+    }
+
+    /// Returns the copy with the most offsets for each partition.
+    func largestCopies(of partitions: [RestorePoint.Partition]) -> [EarlierCopy] {
+        partitions.compactMap { copies(of: $0.id).max { $0.offsetCount < $1.offsetCount } }
     }
 }

@@ -55,6 +55,11 @@ extension Int64: BackupCodable {
     }
 }
 
+extension Range: BackupCodable where Bound == Offset {
+    init(from reader: inout ByteReader) throws(DecodeError) { self = try reader.offsetRange() }
+    func encode(to writer: inout ByteWriter) { writer.offsetRange(self) }
+}
+
 extension Offset: BackupCodable {
     init(from reader: inout ByteReader) throws(DecodeError) {
         self.init(try reader.number())

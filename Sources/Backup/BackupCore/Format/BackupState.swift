@@ -41,8 +41,13 @@ package struct BackupState: Equatable, Sendable {
     /// The size in bytes of all copied batches of each log. The size is stored apart from `retentionSummaries`, because
     /// it changes far more often.
     var copiedBytes: [LogID: Int64] = [:]
-    /// The offset from which the chain has each log without a gap.
+    /// The offset from which the chunks of each log continue each other.
     var copyStarts: [LogID: Offset] = [:]
+    /// The offsets of each log that the backup has skipped, because the leader could not serve them. The chain has
+    /// replacement batches for these offsets.
+    var gaps: [LogID: [Range<Offset>]] = [:]
+    /// The earlier copies that each log of the restore point replaces, and with which that log has not been compared.
+    var earlierCopies: [LogID: [EarlierCopy]] = [:]
 
     package init() {}
 
@@ -70,6 +75,8 @@ package struct BackupState: Equatable, Sendable {
         retentionSummaries.encodeChanges(since: old.retentionSummaries, to: &writer)
         copiedBytes.encodeChanges(since: old.copiedBytes, to: &writer)
         copyStarts.encodeChanges(since: old.copyStarts, to: &writer)
+        gaps.encodeChanges(since: old.gaps, to: &writer)
+        earlierCopies.encodeChanges(since: old.earlierCopies, to: &writer)
         return writer.finish()
     }
 
@@ -105,6 +112,11 @@ package struct BackupState: Equatable, Sendable {
                 try retentionSummaries.applyChanges(from: &reader)
                 try copiedBytes.applyChanges(from: &reader)
                 try copyStarts.applyChanges(from: &reader)
+            }
+            // Format 4 ends here.
+            if reader.remaining > 0 {
+                try gaps.applyChanges(from: &reader)
+                try earlierCopies.applyChanges(from: &reader)
             }
             try reader.finish()
         } catch {

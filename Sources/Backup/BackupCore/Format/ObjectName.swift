@@ -5,6 +5,8 @@
 package struct ObjectName: Hashable, Sendable, CustomStringConvertible {
     /// The prefix of all keys of a backup.
     package static let keyPrefix = "chain-"
+    /// The highest chain number. A longer number would not keep its order in a listing.
+    package static let chainMax: Int64 = 999_999
     private static let chainWidth = 6
     private static let sequenceWidth = 12
 
@@ -22,7 +24,7 @@ package struct ObjectName: Hashable, Sendable, CustomStringConvertible {
         guard parts.count == 2, let chain = UInt32(parts[0]), let sequence = UInt32(parts[1])
         else { return nil }
         self.init(chain: Int64(chain), sequence: Int64(sequence))
-        guard description == key else { return nil }
+        guard description == key, self.chain <= Self.chainMax else { return nil }
     }
 
     /// The object's key.

@@ -3,31 +3,34 @@ internal import Compression
 package import Model
 internal import Records
 
-extension LostRange {
+extension Range<Offset> {
     /// The number of offsets that one empty batch covers at most. A batch must cover fewer than 2^31 offsets.
     private static let batchOffsetsMax: Int64 = 1 << 30
     /// The limit on the size of a lost range, which bounds the number of empty batches.
     private static let offsetsMax: Int64 = 1 << 44
 
-    /// Returns the batches that take the place of the lost offsets in a restored log. The first batches abort the open
+    /// The text that names these offsets in a message, such as "Offsets 3 to 5 of orders-0".
+    package func label(in partition: TopicPartition) -> String {
+        "Offsets \(lowerBound.rawValue) to \(upperBound.rawValue - 1) of \(partition)"
+    }
+
+    /// Returns the batches that take the place of these lost offsets in a log. The first batches abort the open
     /// transactions, whose markers may be among the lost records. Empty batches cover the remaining offsets, so that
     /// the log has no gap and never assigns these offsets again. The batches have no timestamps, so they affect neither
     /// retention nor a search by time.
     package func replacementBatches(
-        aborting open: [(producerID: ProducerID, epoch: Int16)], leaderEpoch: LeaderEpoch
+        in partition: TopicPartition, aborting open: [(producerID: ProducerID, epoch: Int16)],
+        leaderEpoch: LeaderEpoch
     ) throws(BackupError) -> [SharedBytes] {
-        guard
-            (Int64(open.count)...Self.offsetsMax).contains(offsets.upperBound - offsets.lowerBound)
-        else {
+        guard (Int64(open.count)...Self.offsetsMax).contains(upperBound - lowerBound) else {
             throw BackupError(
-                "\(sentence) These offsets cannot be skipped, because they are fewer than the markers of "
-                    + "the open transactions. Pass an earlier --time, or restore the topics with --topic."
-            )
+                "\(label(in: partition)) cannot be skipped, because they are fewer than the markers of "
+                    + "the open transactions.")
         }
         var batches: [SharedBytes] = []
-        var next = offsets.lowerBound
+        var next = lowerBound
         do {
-            while next < offsets.upperBound {
+            while next < upperBound {
                 let bytes: SharedBytes
                 if batches.count < open.count {
                     bytes = RecordBatchBuilder.endTransaction(
@@ -35,8 +38,8 @@ extension LostRange {
                         producerID: open[batches.count].producerID,
                         producerEpoch: open[batches.count].epoch, timestamp: .none)
                 } else {
-                    let count = min(offsets.upperBound - next, Self.batchOffsetsMax)
-                    bytes = try RecordBatchBuilder().finish(lastOffset: Offset(count - 1))
+                    let size = Swift.min(upperBound - next, Self.batchOffsetsMax)
+                    bytes = try RecordBatchBuilder().finish(lastOffset: Offset(size - 1))
                 }
                 var batch = try RecordBatchView(bytes)
                 batch.stamp(baseOffset: next)

@@ -8,7 +8,8 @@ package struct UnreadPartition: Equatable, Sendable {
     package let lastReadTime: Timestamp
     /// The chain of that restore point, or -1.
     package let lastReadChain: Int64
-    /// True if no record had ever been written to the partition when the backup last reached the partition's leader.
+    /// True if no record had ever been written to the partition when the backup last reached the partition's leader,
+    /// and if the partition has had no leader since then.
     package let wasEmpty: Bool
 }
 

@@ -1,3 +1,4 @@
+package import Bytes
 package import Model
 
 /// An object that is missing or corrupt, or a run of missing objects.
@@ -8,6 +9,8 @@ package struct ObjectDamage: Sendable {
     let logs: Set<LogID>?
     /// The topics of `logs` in ascending order, or nil if these topics are unknown.
     package let topics: [Identifier]?
+    /// The progress of `logs` after the object, as far as it is known.
+    fileprivate let progress: [LogID: LogProgress]
 
     /// - Parameters:
     ///   - chunks: The chunks that cannot be read, or nil if the object's manifest is unknown.
@@ -19,6 +22,7 @@ package struct ObjectDamage: Sendable {
         (self.object, self.error) = (object, error)
         let logs = chunks.map { Set($0.map(\.log)) }
         self.logs = logs
+        progress = state?.progress.filter { logs?.contains($0.key) == true } ?? [:]
         topics = state.flatMap { state in
             logs.map { Set($0.compactMap { state.logs[$0]?.partition.topic }).sorted() }
         }
@@ -35,8 +39,31 @@ package struct LostRange: Sendable {
 
     /// A message for the user that names the object, the partition and the offsets.
     package var sentence: String {
-        "\(damage.error) Offsets \(offsets.lowerBound.rawValue) to \(offsets.upperBound.rawValue - 1) of "
-            + "\(partition) cannot be restored."
+        "\(damage.error) \(offsets.label(in: partition)) cannot be restored."
+    }
+
+    /// Returns the batches that take the place of the lost offsets in a restored log.
+    ///
+    /// - Parameter open: The transactions that are open before these offsets. If the offsets are too few to abort all
+    ///   of them, the transactions that are known to be still open after these offsets are not aborted.
+    package func replacementBatches(
+        aborting open: [(producerID: ProducerID, epoch: Int16)], leaderEpoch: LeaderEpoch
+    ) throws(BackupError) -> [SharedBytes] {
+        var aborted = open
+        if offsets.upperBound - offsets.lowerBound < open.count, let later = damage.progress[log],
+            later.position >= offsets.upperBound
+        {
+            let continuing = later.openRuns.filter { $0.offsets.lowerBound < offsets.lowerBound }
+            aborted.removeAll { continuing.map(\.producerID).contains($0.producerID) }
+        }
+        do {
+            return try offsets.replacementBatches(
+                in: partition, aborting: aborted, leaderEpoch: leaderEpoch)
+        } catch {
+            throw BackupError(
+                "\(damage.error) \(error) Pass an earlier --time, or restore the topics with --topic."
+            )
+        }
     }
 }
 

@@ -12,12 +12,39 @@ package struct RestoreVerdict: Sendable {
     package struct Topic: Equatable, Sendable {
         package let name: Identifier
         package let partitionCount: Int
-        /// The number of offsets in all partitions. Compacted records and transaction markers have offsets too.
-        package let offsetCount: Int64
+        /// The number of offsets that are restored in all partitions. Compacted records and transaction markers have
+        /// offsets too.
+        package fileprivate(set) var offsetCount: Int64
+    }
+
+    /// Offsets that the backup has skipped, because the source cluster could not serve them.
+    package struct Gap: Sendable {
+        package let partition: TopicPartition
+        package let offsets: Range<Offset>
+        /// The time of an earlier restore point that has some of these offsets, or nil if the backup never had them.
+        package let earlierTime: Timestamp?
     }
 
     /// The topics in ascending order.
-    package let topics: [Topic]
+    package var topics: [Topic] {
+        var missing: [Identifier: Int64] = [:]
+        let ranges =
+            gaps.map { ($0.partition, $0.offsets) } + lostRanges.map { ($0.partition, $0.offsets) }
+        for (partition, offsets) in ranges {
+            missing[partition.topic] = missing[partition.topic, default: 0]
+                .addingWithinFormatLimit(offsets.upperBound - offsets.lowerBound)
+        }
+        return wholeTopics.map { topic in
+            var topic = topic
+            topic.offsetCount = max(topic.offsetCount - missing[topic.name, default: 0], 0)
+            return topic
+        }
+    }
+
+    /// The topics with all offsets of their cuts, including the missing offsets.
+    private let wholeTopics: [Topic]
+    /// The gaps in ascending order.
+    package let gaps: [Gap]
     /// The events that have removed records, oldest first. A restore needs the operator's consent to each loss.
     package let losses: [BackupTimeline.Event]
     /// The events in which regular retention has removed most of a topic. These events do not stop a restore.
@@ -38,7 +65,7 @@ package struct RestoreVerdict: Sendable {
     package var topicsWithLosses: [Identifier] {
         let unread = unreadPartitions.filter { !$0.unread.wasEmpty }.map(\.partition.topic)
         let selected = unread.filter { selection?.contains($0) ?? true }
-        let damaged = lostRanges.map(\.partition.topic)
+        let damaged = lostRanges.map(\.partition.topic) + gaps.map(\.partition.topic)
         return Set([losses.map(\.topic), selected, damaged, expiredTopics].joined()).sorted()
     }
 
@@ -54,7 +81,8 @@ package struct RestoreVerdict: Sendable {
         unreadPartitions = point.state.unreadPartitions.sorted { $0.key < $1.key }
             .filter { isSelected($0.key.topic) || $0.key.topic == TopicSelection.offsetsTopic }
             .map { (partition: $0.key, unread: $0.value) }
-        topics = partitions.sorted { $0.key < $1.key }.map {
+        gaps = point.partitions.filter { isSelected($0.log.partition.topic) }.flatMap(point.gaps)
+        wholeTopics = partitions.sorted { $0.key < $1.key }.map {
             Topic(name: $0.key, partitionCount: $0.value.count, offsetCount: $0.value.offsetCount)
         }
         let events = point.state.timeline.events
@@ -65,7 +93,7 @@ package struct RestoreVerdict: Sendable {
         shortenings = events.filter { $0.kind == .shortened && isSelected($0.topic) }
         var warnings = point.state.omissions
         let configs = point.settings.topicConfigs
-        let nonEmpty = topics.filter { $0.offsetCount > 0 }.map(\.name)
+        let nonEmpty = wholeTopics.filter { $0.offsetCount > 0 }.map(\.name)
         expiredTopics = nonEmpty.filter { name in
             guard let now, let limits = RetentionLimits(configs: configs[name] ?? [:]) else {
                 return false
@@ -92,6 +120,14 @@ package struct RestoreVerdict: Sendable {
 }
 
 extension RestorePoint {
+    fileprivate func gaps(of partition: Partition) -> [RestoreVerdict.Gap] {
+        state.gaps(of: partition.id, within: partition.cut.offsets).map { offsets in
+            let earlier = state.earlierCopies[partition.id]?.last { $0.hasOffset(in: [offsets]) }
+            return RestoreVerdict.Gap(
+                partition: partition.log.partition, offsets: offsets, earlierTime: earlier?.time)
+        }
+    }
+
     /// Throws if the backup had an outage between this point and `requestedTime`. This point can then lack many
     /// records that the operator expects.
     package func checkIsRecent(at requestedTime: Timestamp) throws(BackupError) {

@@ -297,6 +297,23 @@ extension BackupLocation {
         examine()
     }
 
+    /// Loads the newest restore point whose state can be rebuilt, among the objects before the sequence number `end`.
+    /// The result is nil if the chain has no such point.
+    func newestLoadablePoint(
+        of chain: ChainListing, before end: Int64, then: @escaping Completion<RestorePoint?>
+    ) {
+        newestIntactManifest(of: chain, before: end) { head, damage in
+            if let damage, !damage.isUnreadableObject { return then(.failure(damage)) }
+            guard let head, head.pointCount > 0 else { return then(.success(nil)) }
+            loadPoint(head.newestPointSequence, of: chain) { result in
+                guard result.error?.kind == .damagedObject else {
+                    return then(result.map { $0.point })
+                }
+                newestLoadablePoint(of: chain, before: head.newestPointSequence, then: then)
+            }
+        }
+    }
+
     /// Loads the restore point of the object with this sequence number.
     package func loadPoint(
         _ sequence: Int64, of chain: ChainListing, then: @escaping Completion<LocatedPoint>

@@ -57,6 +57,8 @@ package struct BackupLocation: Sendable {
     let store: any ObjectStorage
     let codec: ObjectCodec
     package let loop: any EventLoop
+    /// The time after which a failed request is not repeated, or nil if only the number of attempts is limited.
+    var retryTimeout: Duration?
 
     package init(_ store: any ObjectStorage, codec: ObjectCodec, loop: any EventLoop) {
         self.store = store
@@ -71,20 +73,23 @@ package struct BackupLocation: Sendable {
         Duration.milliseconds(100).doubled(failures, upTo: .seconds(5))
     }
 
-    /// Repeats a request until the request succeeds, fails permanently or has been attempted `attemptsMax` times.
+    /// Repeats a request until the request succeeds, fails permanently, has been attempted `attemptsMax` times or has
+    /// failed for `retryTimeout`.
     func retrying<Value: Sendable>(
-        failures: Int = 0,
+        failures: Int = 0, deadline: Instant? = nil,
         _ request:
             @escaping (@escaping @Sendable (Result<Value, ObjectStorageError>) -> Void) -> Void,
         then: @escaping (Result<Value, ObjectStorageError>) -> Void
     ) {
+        let deadline = deadline ?? retryTimeout.map { loop.now + $0 }
         request(
             loop.callback { (result: Result<Value, ObjectStorageError>) in
                 guard case .failure(let error) = result, error.isRetriable,
-                    failures + 1 < Self.attemptsMax
+                    failures + 1 < Self.attemptsMax, deadline.map({ loop.now < $0 }) ?? true
                 else { return then(result) }
-                loop.scheduleTimer(at: loop.now + Self.backoff(after: failures)) {
-                    retrying(failures: failures + 1, request, then: then)
+                let next = loop.now + Self.backoff(after: failures)
+                loop.scheduleTimer(at: min(next, deadline ?? next)) {
+                    retrying(failures: failures + 1, deadline: deadline, request, then: then)
                 }
             })
     }
@@ -92,7 +97,7 @@ package struct BackupLocation: Sendable {
     func failure(_ error: ObjectStorageError) -> BackupError {
         let remedy =
             switch error.kind {
-            case .noSuchBucket: "Check the URL, or create the bucket."
+            case .noSuchBucket: "Check that the URL names an existing bucket or directory."
             case .accessDenied, .missingCredentials: "Check the credentials and their permissions."
             case .unavailable, .tooManyRequests: "Check that the store is reachable and not full."
             case .noSuchKey, .alreadyExists, .unreadableContent, .rejected: "Check the URL."

@@ -30,7 +30,7 @@ package enum BackupEvent: Sendable {
     case stored(ObjectName, size: Int)
     /// A restore point is durable. `omissions` describes what is missing from the restore point.
     case restorePoint(Timestamp, partitionCount: Int, omissions: [String])
-    /// A restore point is durable, but the partitions in `unread` could not be read for that point.
+    /// A restore point is durable, but the partitions in `unread` could not be read completely for that point.
     case partialPoint(Timestamp, partitionCount: Int, omissions: [String], unread: [TopicPartition])
     /// The backup cannot read some of the cluster's data, or the store lacks a guarantee that the backup relies on.
     case omissions([String])

@@ -15,7 +15,9 @@ package final class BackupService {
     private static let healingPauseMax = Duration.hours(1)
 
     private let context: ChainWriter.Context
-    private var writers: [Int64: ChainWriter] = [:]
+    private var writers: [Int64: ChainWriter] = [:] {
+        didSet { context.writerCount = writers.count }
+    }
     private var auditors: [Int64: ChainAuditor] = [:]
     /// The highest chain number that exists or has been started.
     private var newestChain: Int64 = 0
@@ -110,9 +112,23 @@ package final class BackupService {
                 case .failure(let error):
                     guard error.kind == .damagedObject else { return end(.failure(error)) }
                     found.damage = found.damage ?? ObjectDamage(head.name, error)
+                    return resume(chains.dropLast(), found, afterLastPointOf: chain)
                 }
                 resume(chains.dropLast(), found)
             }
+        }
+    }
+
+    /// Continues the search after a chain whose last state is unknown. The new chain inherits the timeline of an
+    /// earlier point of that chain, so that damage does not hide the losses that the chain has recorded.
+    private func resume(
+        _ chains: ArraySlice<ChainListing>, _ found: Resumption,
+        afterLastPointOf chain: ChainListing
+    ) {
+        location.newestLoadablePoint(of: chain, before: chain.lastSequence) { [self] result in
+            guard case .success(let point) = result else { return end(result.noValue()) }
+            context.newestPoint = point.map { WrittenPoint($0.manifest, $0.state) }
+            resume(chains, found)
         }
     }
 
@@ -155,6 +171,13 @@ package final class BackupService {
     /// Starts the chain that follows `chain`, unless that chain has been started already.
     private func startChain(after chain: Int64, clusterID: String) {
         guard chain == newestChain else { return }
+        guard chain < ObjectName.chainMax else {
+            let error = BackupError(
+                "\(location.url) has an object of chain \(chain), so no number remains for a new chain. Remove that "
+                    + "object if no backup has written it, or start a new backup in another location."
+            )
+            return end(.failure(error))
+        }
         newestChain += 1
         context.chains.insert(newestChain)
         context.onEvent(.chainStarted(newestChain))
@@ -247,11 +270,11 @@ package final class BackupService {
 
     /// Returns the chains that precede the chain of `point`. Fails unless all objects up to `point` are intact, because
     /// the older chains may otherwise have the last points that can be restored. For the same reason, the result omits
-    /// the chains that have the last copy of a partition that cannot be read.
+    /// the chains that have the last copy of records that the cluster cannot serve.
     private func findExpiredChains(
         before point: ObjectName, then: @escaping BackupLocation.Completion<[ChainListing]>
     ) {
-        let needed = context.newestPoint?.chainsOfUnreadPartitions ?? []
+        let needed = context.newestPoint?.neededChains ?? []
         location.listChainsOfOneCluster { [self] result in
             guard let chains = result.value else { return then(result) }
             let older = chains.filter { $0.number < point.chain && !needed.contains($0.number) }

@@ -18,6 +18,8 @@ extension ChainWriter {
         var newestPoint: WrittenPoint?
         /// The numbers of the chains that the location has.
         var chains: Set<Int64> = []
+        /// The number of running writers.
+        var writerCount = 0
         /// Messages for the user about guarantees that the store lacks, or nil until the store has been checked.
         private(set) var storeWarnings: [String]?
         private var reportedOmissions: [String] = []
@@ -28,6 +30,8 @@ extension ChainWriter {
         ) {
             self.configuration = configuration
             self.source = source
+            var location = location
+            location.retryTimeout = configuration.onceTimeout
             self.location = location
             self.entropy = entropy
             self.onEvent = onEvent

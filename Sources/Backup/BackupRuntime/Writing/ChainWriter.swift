@@ -47,6 +47,10 @@ final class ChainWriter {
         self.context = context
         self.onResult = onResult
         lastStoredSequence = session.head.name.sequence
+        // A one-time backup ends with its first point, so it must skip a gap before it leaves the partition out. A
+        // continuous backup waits longer, so that a short outage of the remote storage causes no gap.
+        let timeout = context.configuration.failureTimeout
+        self.session.gapDelay = context.configuration.onceTimeout == nil ? timeout * 2 : timeout / 2
     }
 
     var hasPoint: Bool { session.head.pointCount > 0 }
@@ -160,6 +164,7 @@ final class ChainWriter {
     /// nil, and if the session leaves out all logs that cannot be read.
     private func copy(pass: Int, startTime: Timestamp, failure: BackupError?) {
         let start = loop.now
+        inheritTimeline()
         session.beginPass()
         var (led, noLeader): ([TopicPartition], BackupError?) = ([], nil)
         for partition in session.partitions {
@@ -172,7 +177,7 @@ final class ChainWriter {
         source.offsets(.earliest, of: led, in: topology) { [self] starts in
             session.receive(logStarts: starts.values, now: loop.wallTime)
             source.offsets(.latest, of: led, in: topology) { [self] ends in
-                session.receive(highWatermarks: ends.values)
+                session.receive(highWatermarks: ends.values, in: topology, now: loop.wallTime)
                 let targets = ends.values.filter { starts.values[$0.key] != nil }
                 fetch(led, upTo: targets) { [self] fetchFailure in
                     if let failure { return retry(after: failure) }
@@ -222,7 +227,13 @@ final class ChainWriter {
                 let (continued, size) = receive(&results, of: fetches)
                 if session.pendingBytes > pendingBytes { retainedBytes += size }
                 let remaining: [TopicPartition] = continued + waiting
-                let hasProgress = size > 0 || remaining.count < partitions.count
+                // An unreadable offset either advances the search for the end of a gap, or ends the partition's
+                // fetches.
+                let hasProgress =
+                    size > 0 || remaining.count < partitions.count
+                    || results.values.values.contains {
+                        if case .unreadable = $0 { true } else { false }
+                    }
                 if size > 0 { context.progressTime = loop.now }
                 let delay = rate.map { Duration.seconds(1) * size / $0 } ?? .zero
                 context.nextFetchTime = max(context.nextFetchTime, loop.now) + delay
@@ -346,9 +357,14 @@ final class ChainWriter {
     private func commit(
         _ candidate: BackupSession.Candidate, at time: Timestamp, unconfirmed: [BrokerID]
     ) {
-        let warnings = unconfirmed.map {
+        var warnings = unconfirmed.map {
             "Broker \($0.rawValue) does not respond to the backup, so only the other brokers have confirmed "
                 + "the partition leaders of this point. Check that the backup can reach that broker."
+        }
+        if !source.deniedGroups.isEmpty {
+            warnings.append(
+                "The offsets of the groups \(source.deniedGroups.sorted().joined(separator: ", ")) are not in the "
+                    + "backup. Grant the Describe permission on these groups.")
         }
         whenUploadEnds { [self] in
             inheritTimeline()
@@ -361,7 +377,18 @@ final class ChainWriter {
             whenUploadEnds { [self] in
                 failureCount = 0
                 schedule(at: roundStart + context.configuration.interval, start)
+                watchEmptyPartitions(until: roundStart + context.configuration.interval)
             }
+        }
+    }
+
+    /// Watches the empty partitions until the next round. The waiting requests would delay the requests of a second
+    /// writer, so there is no watch during a new full copy.
+    private func watchEmptyPartitions(until deadline: Instant) {
+        guard context.writerCount == 1, context.configuration.onceTimeout == nil else { return }
+        source.watch(session.emptyPartitions, in: topology, until: deadline) { [self] ends in
+            session.receive(watched: ends, now: loop.wallTime)
+            return !isStopped && context.writerCount == 1
         }
     }
 
@@ -393,12 +420,13 @@ final class ChainWriter {
         isUploading = true
         let size = pieces.reduce(0) { $0 + $1.count }
         let (time, state) = (manifest.newestPointTime, session.state)
+        let unread = Set(state.unreadPartitions.keys).union(session.partitionsWithGaps).sorted()
         let point: BackupEvent =
-            state.unreadPartitions.isEmpty
+            unread.isEmpty
             ? .restorePoint(time, partitionCount: state.logs.count, omissions: state.omissions)
             : .partialPoint(
                 time, partitionCount: state.logs.count, omissions: state.omissions,
-                unread: state.unreadPartitions.keys.sorted())
+                unread: unread)
         context.location.create(manifest.name, pieces: pieces) { [self] in
             !isStopped && context.shouldRetry(after: $0)
         } then: { [self] result in

@@ -293,6 +293,7 @@ extension SourceCluster {
                 return then(.failure(BackupError("The groups cannot be listed: \(error)")))
             }
             let groups = checked.flatMap { $0.value ?? [] }.filter { $0.protocolType != "share" }
+            deniedGroups = []
             fetchOffsets(of: Set(groups.map(\.groupID)).sorted()[...], adding: [:], then: then)
         }
     }
@@ -313,6 +314,9 @@ extension SourceCluster {
                 if let error = result.error, error.isTransient {
                     return then(
                         .failure(BackupError("The offsets of \(group) cannot be read: \(error)")))
+                }
+                if case .failure(.rejected(.groupAuthorizationFailed, _)) = result {
+                    deniedGroups.insert(group)
                 }
                 for (partition, found) in result.value ?? [:] {
                     offsets[GroupPartition(group, partition)] = GroupOffset(

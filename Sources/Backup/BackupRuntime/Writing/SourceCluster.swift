@@ -26,12 +26,18 @@ package final class SourceCluster {
     /// The size limit of one Fetch response. For a larger buffer, the allocator would map new memory each time, which
     /// costs CPU time.
     private static let responseBytesMax = 3 << 20
-    private static let fetchWaitMs: Int32 = 500
+    /// The errors with which a leader rejects a fetch of records that it should have. Apache Kafka returns
+    /// `UNKNOWN_SERVER_ERROR` for a missing remote segment.
+    private static let unreadableCodes: [ErrorCode] = [
+        .kafkaStorageError, .corruptMessage, .unknownServerError,
+    ]
 
     package let admin: LoopAdmin
     let requestTimeout: Duration
     let selection: TopicSelection
-    private let loop: any EventLoop
+    let loop: any EventLoop
+    /// The groups whose offsets the last call of `groupOffsets(in:then:)` was not allowed to read.
+    var deniedGroups: Set<Identifier> = []
     /// The time after which a restore point no longer waits for a broker that does not respond.
     private let failureTimeout: Duration
     /// For each broker whose last request has failed, the time of the first failure since the broker last responded.
@@ -252,8 +258,10 @@ package final class SourceCluster {
         waitsForRecords: Bool = false,
         then: @escaping (PartitionResults<BackupSession.FetchResult>) -> Void
     ) {
-        fetchPartitions(fetches, in: topology, bytesMax: bytesMax, waitsForRecords: waitsForRecords)
-        {
+        fetchPartitions(
+            fetches, in: topology, bytesMax: bytesMax, waitsForRecords: waitsForRecords,
+            expectedErrors: Self.unreadableCodes
+        ) {
             then(
                 PartitionResults(
                     values: $0.values.compactMapValues(Self.result), failure: $0.failure))
@@ -261,9 +269,12 @@ package final class SourceCluster {
     }
 
     /// Fetches like `fetch`, but returns each partition's part of the response unchanged.
+    ///
+    /// - Parameter expectedErrors: The error codes of partitions that do not count as a failure.
     package func fetchPartitions(
         _ fetches: [BackupSession.Fetch], in topology: ClusterTopology, bytesMax: Int,
-        waitsForRecords: Bool,
+        waitsForRecords: Bool, for wait: Duration = .milliseconds(500),
+        expectedErrors: [ErrorCode] = [],
         then: @escaping (PartitionResults<FetchResponse.PartitionData>) -> Void
     ) {
         var results = PartitionResults<FetchResponse.PartitionData>()
@@ -273,7 +284,7 @@ package final class SourceCluster {
         gather(groups) { (group, done: @escaping (Bool) -> Void) in
             let topics = group.topics.map { Self.fetchTopic($0, topology, limit) }
             let request = FetchRequest(
-                maxWaitMs: waitsForRecords ? Self.fetchWaitMs : 0,
+                maxWaitMs: waitsForRecords ? Int32(clamping: wait.inMilliseconds) : 0,
                 minBytes: waitsForRecords ? 1 : 0, maxBytes: limit, topics: topics)
             // Version 12 detects truncation, and version 13 identifies topics by ID.
             let versions: ClosedRange<Int16> =
@@ -289,7 +300,7 @@ package final class SourceCluster {
                     for found in topic.partitions {
                         let partition = TopicPartition(name, found.partitionIndex)
                         results.values[partition] = found
-                        if found.errorCode != .none {
+                        if found.errorCode != .none, !expectedErrors.contains(found.errorCode) {
                             results.fail("\(partition)", found.errorCode)
                         }
                     }
@@ -324,7 +335,7 @@ package final class SourceCluster {
             found.divergingEpoch.endOffset >= 0 ? .diverged : .records(found.records ?? .empty)
         case .offsetOutOfRange: .outOfRange
         case .topicAuthorizationFailed: .accessDenied
-        default: nil
+        case let code: unreadableCodes.contains(code) ? .unreadable(cause: "\(code)") : nil
         }
     }
 }

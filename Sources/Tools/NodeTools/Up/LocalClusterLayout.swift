@@ -208,6 +208,7 @@ struct LocalClusterLayout: Sendable {
         defer { InterruptHandler.onSignal {} }
         let restore = try await ClusterRestore(
             url: url, brokers: Set(nodes.map { BrokerID($0.id) }), arguments, on: host)
+        try await restore.checkPoint()
         for formatter in try configureNodes(host, clusterID: restore.clusterID, entropy: entropy) {
             try await restore.restoreNode(formatter, logDirectories: formatter.directories)
         }

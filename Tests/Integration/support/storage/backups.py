@@ -156,10 +156,10 @@ class BackupTestCase(unittest.TestCase):
         arguments = ["--bootstrap-server", cluster.bootstrap, "--to", self.url, "--once", *more]
         return self.tool("backup", "run", *arguments, check=check)
 
-    def start_backup(self, cluster, *more):
+    def start_backup(self, cluster, *more, interval_ms=200):
         """Starts a continuous backup. Its `log` attribute is the path of its output."""
         descriptor, log = tempfile.mkstemp(dir=self.scratch)
-        arguments = ["--bootstrap-server", cluster.bootstrap, "--to", self.url, "--interval-ms", "200", *more]
+        arguments = ["--bootstrap-server", cluster.bootstrap, "--to", self.url, f"--interval-ms={interval_ms}", *more]
         process = subprocess.Popen(
             [BINARY, "backup", "run", *arguments], stdout=descriptor, stderr=descriptor, env=os.environ | self.variables
         )
@@ -170,8 +170,8 @@ class BackupTestCase(unittest.TestCase):
         return process
 
     def listing(self, *more):
-        """Returns the output of `backup list`, or an empty listing if there is no restore point."""
-        done = self.tool("backup", "list", "--from", self.url, "--json", *more, check=False)
+        """Returns the output of `backup list --quick`, or an empty listing if there is no restore point."""
+        done = self.tool("backup", "list", "--from", self.url, "--json", "--quick", *more, check=False)
         return json.loads(done.stdout) if done.stdout else {"chains": [], "newest": ""}
 
     def next_point(self):

@@ -1,0 +1,206 @@
+internal import Bytes
+package import Model
+internal import Records
+
+/// The handling of offsets that a leader cannot serve (decision 0469), and the comparison of earlier copies with the
+/// leaders' logs (decision 0468).
+extension BackupSession {
+    /// The number of gaps that the state lists for one log. A further gap extends the last gap.
+    static let gapsMax = 100
+    /// The number of responses without records after which a pass gives up its checks of a log's gaps.
+    private static let emptyResponsesMax = 4
+
+    /// The partitions whose copy has a gap above the log start offset, in ascending order.
+    package var partitionsWithGaps: [TopicPartition] {
+        state.gaps.isEmpty ? [] : partitions.filter { !gaps(of: $0).isEmpty }
+    }
+
+    private func gaps(of partition: TopicPartition) -> [Range<Offset>] {
+        guard let id = logIDs[partition], let start = trackers[partition]?.logStartOffset
+        else { return [] }
+        return state.gaps(of: id, within: start..<Offset(.max))
+    }
+
+    /// Returns true if `gapDelay` has passed since `start`, or if the clock was set back.
+    private func hasWaited(since start: Timestamp, now: Timestamp) -> Bool {
+        now < start || now - start >= gapDelay
+    }
+
+    // MARK: Checks
+
+    /// Plans the checks of a copy pass. The pass must have listed the high watermarks after `previousPoint` was taken.
+    mutating func planChecks(highWatermarks: [TopicPartition: Offset], now: Timestamp) {
+        evidence.lostBatches = [:]
+        for partition in partitions {
+            guard var probes = trackers[partition]?.probes else { continue }
+            (probes.checks, probes.search, probes.emptyResponseCount) = ([], nil, 0)
+            probes.highWatermark = highWatermarks[partition] ?? .zero
+            let gaps = gaps(of: partition)
+            if !gaps.isEmpty, probes.gapCheckTime.map({ hasWaited(since: $0, now: now) }) ?? true {
+                probes.gapCheckTime = now
+                // The search has seen both ends of a gap fail, but it may have passed readable offsets in between. A
+                // check of such an offset would cause the same copy again and again.
+                probes.checks = gaps.flatMap { gap -> [LogProbes.Check] in
+                    [.gap(gap, at: gap.lowerBound), .gap(gap, at: gap.upperBound - 1)]
+                }
+            }
+            trackers[partition]?.probes = probes
+        }
+        guard let previousPoint else { return }
+        for (earlier, log) in previousPoint.state.logs {
+            let partition = log.partition
+            guard let id = logIDs[partition], let end = highWatermarks[partition],
+                let start = trackers[partition]?.logStartOffset,
+                trackers[partition]?.log.topicID == log.topicID
+            else { continue }
+            for copy in previousPoint.copies(of: earlier, replacedBy: id, inChain: head.name.chain)
+            {
+                guard let batch = copy.lastBatch, batch.lastOffset >= start else { continue }
+                if batch.lastOffset < end {
+                    trackers[partition]?.probes.checks.append(.earlierCopy(copy, lastBatch: batch))
+                } else {
+                    evidence.lostBatches[partition, default: []].insert(batch)
+                }
+            }
+        }
+    }
+
+    /// Returns the index of the next check of a log that has been copied up to its high watermark. An earlier copy
+    /// needs no fetch if the new copy ends with the same batch, or if a gap keeps the comparison open.
+    func nextCheck(of tracker: LogTracker) -> Int? {
+        guard attempt == nil else { return nil }
+        return tracker.probes.checks.firstIndex { check in
+            switch check {
+            case .earlierCopy(let copy, let batch):
+                batch != tracker.lastBatch && !copy.hasOffset(in: gaps(of: tracker.log.partition))
+            case .gap: tracker.probes.emptyResponseCount < Self.emptyResponsesMax
+            }
+        }
+    }
+
+    /// Receives the response to a probe. Returns false if the log cannot be fetched again before the next copy pass.
+    ///
+    /// - Parameter records: The returned records, or nil if the leader cannot serve the offset.
+    mutating func receive(probed records: SharedBytes?, of fetch: Fetch, now: Timestamp)
+        throws(BackupError) -> Bool
+    {
+        let partition = fetch.partition
+        guard let tracker = trackers[partition] else { return false }
+        let found = records.map(IntactBatches.init)
+        let isEmpty = found.map { $0.first == nil && !$0.isFollowedByDamage } ?? false
+        guard tracker.probes.search == nil else {
+            if !isEmpty { try continueSearch(with: found, of: fetch) }
+            return true
+        }
+        guard let index = nextCheck(of: tracker) else { return true }
+        switch tracker.probes.checks[index] {
+        case .earlierCopy(_, let batch):
+            if let found, try tracker.compare(batch, with: found.bytes) == .different {
+                evidence.lostBatches[partition, default: []].insert(batch)
+            }
+        case .gap(let gap, _):
+            if let first = found?.first, first.baseOffset < gap.upperBound {
+                copyAgain(tracker.log, because: .gapReadable(partition), now: now)
+                return false
+            }
+            if isEmpty { trackers[partition]?.probes.emptyResponseCount += 1 }
+        }
+        if !isEmpty { trackers[partition]?.probes.checks.remove(at: index) }
+        return true
+    }
+
+    // MARK: Gaps
+
+    /// Handles a fetch of the copy that has failed because the leader cannot serve the offset. Throws until that offset
+    /// has failed for `gapDelay`, and then prepares the copy to continue after that offset.
+    mutating func receiveFailure(of fetch: Fetch, cause: String, now: Timestamp) throws(BackupError)
+    {
+        let partition = fetch.partition
+        guard let tracker = trackers[partition] else { return }
+        let known = tracker.probes.failure
+        let since = known.flatMap { $0.offset == fetch.offset ? $0.since : nil } ?? now
+        trackers[partition]?.probes.failure = (fetch.offset, since)
+        let error = BackupError(
+            "\(partition) cannot be read at offset \(fetch.offset.rawValue): \(cause).")
+        // A gap in `__consumer_offsets` would return unknown groups to older offsets, so that topic has no gaps.
+        guard attempt == nil, logIDs[partition] != nil, hasWaited(since: since, now: now) else {
+            throw error
+        }
+        guard fetch.offset == tracker.progress.position else {
+            // Only the last copied batch is unreadable. The copy continues as if retention had deleted that batch.
+            trackers[partition]?.confirmedEpoch = fetch.leaderEpoch
+            return
+        }
+        let search = GapSearch(fetch.offset..<max(fetch.offset, tracker.probes.highWatermark))
+        guard search.nextOffset != nil else { throw error }
+        trackers[partition]?.probes.search = search
+    }
+
+    private mutating func continueSearch(with found: IntactBatches?, of fetch: Fetch)
+        throws(BackupError)
+    {
+        let partition = fetch.partition
+        guard let tracker = trackers[partition], var search = tracker.probes.search else { return }
+        let start = tracker.progress.position
+        trackers[partition]?.probes.search = nil
+        if let found, let first = found.first {
+            if search.receiveBatch(first.baseOffset, fetchedAt: fetch.offset) {
+                guard start < first.baseOffset else {
+                    throw BackupError("\(partition) was unreadable for a while.")
+                }
+                return try skip(start..<first.baseOffset, in: tracker, before: found.bytes)
+            }
+        } else {
+            search.receiveFailure(at: fetch.offset)
+        }
+        guard search.nextOffset != nil else {
+            throw BackupError(
+                "The leader cannot serve \(partition) from offset \(start.rawValue) on. Run `martlet doctor`."
+            )
+        }
+        trackers[partition]?.probes.search = search
+    }
+
+    /// Records a gap, and copies the batches that follow the gap. The chain gets replacement batches for the gap, so
+    /// that the chunks of the log still continue each other.
+    private mutating func skip(
+        _ gap: Range<Offset>, in tracker: LogTracker, before records: SharedBytes
+    ) throws(BackupError) {
+        let partition = tracker.log.partition
+        let replacement = try gap.replacementBatches(
+            in: partition,
+            aborting: tracker.progress.openRuns.map { ($0.producerID, $0.producerEpoch) },
+            leaderEpoch: max(tracker.progress.lastEpoch, .zero))
+        guard let id = logIDs[partition],
+            let read = try trackers[partition]?.read(SharedBytes(joining: replacement + [records]))
+        else { return }
+        store(read, of: partition, from: gap.lowerBound)
+        var gaps = state.gaps[id] ?? []
+        let start = gaps.count < Self.gapsMax ? gap.lowerBound : gaps.removeLast().lowerBound
+        state.gaps[id] = gaps + [start..<gap.upperBound]
+        notices.append(.recordsSkipped(partition, gap))
+    }
+}
+
+/// The batches of a fetch response up to the first batch that is corrupt.
+struct IntactBatches {
+    let bytes: SharedBytes
+    let first: RecordBatchView?
+    let isFollowedByDamage: Bool
+
+    init(_ records: SharedBytes) {
+        var sequence = RecordBatchSequence(records)
+        var (size, isDamaged) = (0, false)
+        var first: RecordBatchView?
+        do throws(RecordBatchError) {
+            while let batch = try sequence.next() {
+                try batch.checkCRC()
+                size += batch.sizeInBytes
+                first = first ?? batch
+            }
+        } catch {
+            isDamaged = true
+        }
+        (bytes, self.first, isFollowedByDamage) = (records[0..<size], first, isDamaged)
+    }
+}

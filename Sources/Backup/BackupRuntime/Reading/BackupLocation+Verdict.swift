@@ -1,0 +1,36 @@
+package import BackupCore
+package import Model
+internal import Ports
+
+extension BackupLocation {
+    /// Returns the verdict on a restore of the whole point. All commands use this method, so they give the same verdict
+    /// (decision 0470).
+    ///
+    /// - Parameters:
+    ///   - readsRecords: Whether to read all records of the point. Otherwise the verdict omits corrupt objects, and the
+    ///     method reads manifests only if objects are missing.
+    ///   - starts: The first offset that the restore reads from the backup, if earlier records stay in tiered storage.
+    ///   - onProgress: Receives the size in bytes of each object that has been read.
+    package func verdict(
+        on source: LocatedPoint, readsRecords: Bool, starts: [LogID: Offset] = [:],
+        onProgress: @escaping (Int64) -> Void, then: @escaping Completion<RestoreVerdict>
+    ) {
+        var verdict = RestoreVerdict(source.point, now: loop.wallTime)
+        let missing = source.chain.missingObject?.sequence ?? .max
+        guard readsRecords || source.sequences.contains(missing) else {
+            return then(.success(verdict))
+        }
+        let selection = RestoreSelection(
+            source.point.partitions, of: source.point, restored: starts)
+        let scan = ObjectScan(source.sequences, of: source.chain, in: self, selection: selection) {
+            readsRecords && selection.needs($0)
+        }
+        scan.acceptsLoss = { _ in true }
+        scan.forEach { object throws(BackupError) in
+            for case .lost(let range) in object.parts { verdict.lostRanges.append(range) }
+            onProgress(object.size)
+        } then: {
+            then($0.map { verdict })
+        }
+    }
+}

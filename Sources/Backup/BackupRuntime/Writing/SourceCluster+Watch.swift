@@ -1,0 +1,42 @@
+internal import BackupCore
+internal import ClientRuntime
+internal import Model
+internal import Ports
+internal import Wire
+internal import WireMessages
+
+extension SourceCluster {
+    /// The shortest period for which a watch sends a request.
+    private static let watchTimeMin = Duration.seconds(1)
+
+    /// Keeps one Fetch request for empty partitions waiting at each leader until `deadline`. A leader responds as soon
+    /// as a partition gets its first record, so the backup learns of that record even if the leader fails before the
+    /// next round. The watch of a leader ends at the first failed request, and the next round reports the failure.
+    ///
+    /// - Parameter onResponse: Receives the high watermarks in each response, and returns whether the watch continues.
+    func watch(
+        _ partitions: [TopicPartition], in topology: ClusterTopology, until deadline: Instant,
+        onResponse: @escaping ([TopicPartition: Offset]) -> Bool
+    ) {
+        let start = loop.now
+        guard deadline - start >= Self.watchTimeMin else { return }
+        let wait = min(deadline - start, requestTimeout / 2)
+        let groups = Dictionary(grouping: partitions) { topology.partitions[$0]?.leader ?? .none }
+        for (_, led) in groups.sorted(by: { $0.key < $1.key }) {
+            let fetches = led.map {
+                BackupSession.Fetch(
+                    partition: $0, offset: .zero, lastFetchedEpoch: .none, leaderEpoch: .none)
+            }
+            fetchPartitions(fetches, in: topology, bytesMax: 1, waitsForRecords: true, for: wait) {
+                [self] results in
+                let ends = results.values.filter { $0.value.errorCode == .none }
+                    .mapValues { Offset($0.highWatermark) }
+                let empty = led.filter { ends[$0] == .zero }
+                // A leader that throttles this client responds early although nothing has changed.
+                guard onResponse(ends), empty.count < led.count || loop.now - start >= wait / 2
+                else { return }
+                watch(empty, in: topology, until: deadline, onResponse: onResponse)
+            }
+        }
+    }
+}
