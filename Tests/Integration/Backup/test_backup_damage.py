@@ -65,6 +65,17 @@ class Healing(OneBroker):
         listing = self.listing()
         self.assertEqual((len(listing["chains"]), [loss["topic"] for loss in listing["losses"]]), (2, ["orders"]))
 
+    def test_a_new_chain_remembers_the_losses_of_a_chain_whose_last_state_is_unknown(self):
+        self.back_up(self.source)
+        self.admin("topics", "--delete", "--topic=orders")
+        for _ in range(4):
+            self.back_up(self.source)
+        for path in self.objects()[2:4]:
+            os.remove(path)
+        self.back_up(self.source)
+        listing = self.listing()
+        self.assertEqual((len(listing["chains"]), [loss["topic"] for loss in listing["losses"]]), (2, ["orders"]))
+
     def test_a_location_without_a_readable_object_is_not_changed(self):
         foreign = pathlib.Path(self.path, "chain-000001", f"{0:012}")
         foreign.parent.mkdir(parents=True)
