@@ -140,7 +140,7 @@ public enum Invariant: String, CaseIterable, Sendable {
     case readsAreConsistent
     /// A `read_committed` consumer reaches the end of the log and builds the same state, whichever replica leads.
     case viewsDoNotDependOnTheLeader
-    /// After DeleteRecords has succeeded, no later leader serves the deleted records.
+    /// After DeleteRecords has succeeded, no leader and no replica in the ISR or the ELR has the deleted records.
     case deletedRecordsStayDeleted
     /// After a quorum recovery, a broker keeps or sets aside all its committed records until an operator confirms the
     /// recovery (decision 0301).

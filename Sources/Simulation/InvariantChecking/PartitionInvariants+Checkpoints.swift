@@ -101,6 +101,21 @@ extension PartitionInvariants {
         }
     }
 
+    /// Checks that a replica in the ISR or the ELR does not restore deleted records later, for example after a restart
+    /// or after a move to another log directory.
+    func checkDeletionIsKept(
+        _ status: LocalReplicaStatus, on node: BrokerID, _ track: PartitionCheckState
+    ) {
+        guard let deletion = track.deletion, status.earliestOffset < deletion.offset,
+            track.candidates.contains(node), !track.isExempt(node)
+        else { return }
+        violations.report(
+            .deletedRecordsStayDeleted,
+            "\(track.name): node \(node.rawValue) is in the ISR or ELR and has returned to "
+                + "\(status.earliestOffset.rawValue), but the records below \(deletion.offset.rawValue) were deleted"
+        )
+    }
+
     /// Checks that a leader does not serve the records that an earlier leader has deleted on request.
     func checkDeletion(
         _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,

@@ -135,6 +135,7 @@ final class PartitionInvariants {
             onTruncation(incarnation.node)
         }
         checkCheckpoints(status, incarnation, track, before)
+        checkDeletionIsKept(status, on: incarnation.node, track)
         if status.isLeader {
             checkLeaderTenure(status, incarnation, track)
             checkDeletion(status, incarnation, track)

@@ -221,7 +221,10 @@ package final class TieredStorageInvariants {
                     !segment.isComplete && state.validOffsets(of: segment) == segment.offsets
                 return !segment.objects.isEmpty && !segment.mayLeak
                     && (isAbandoned || segment.offsets?.upperBound ?? .zero <= start)
-            }.map { keys.key(.log, of: $0.key) }
-        }.min()
+            }.keys
+        }.min {
+            ($0.startOffset, $0.topic, $0.partition) < ($1.startOffset, $1.topic, $1.partition)
+        }
+        .map { keys.key(.log, of: $0) }
     }
 }

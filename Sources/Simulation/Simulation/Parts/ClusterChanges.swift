@@ -40,6 +40,11 @@ final class ClusterChanges: SwarmPart {
     var workloads: [Workload] { volatileTopic.map { [$0] } ?? [] }
 
     func start() {
+        // Without a throttle, a move between log directories ends within milliseconds and rarely meets another event.
+        if selection.has(.directoryMoves), !cluster.isChosen(oneIn: 3) {
+            let rate = selection.has(.largeRecords) ? 128 << 10 : 16 << 10
+            admin.configureCluster("replica.alter.log.dirs.io.max.bytes.per.second", "\(rate)")
+        }
         volatileTopic?.start(
             1, every: .milliseconds(180), kind: cluster.pick([.acksZero, .acksOne]))
     }
@@ -47,6 +52,16 @@ final class ClusterChanges: SwarmPart {
     func performRandomOperation() {
         operations.performRandomOperation()
         voters?.performRandomOperation()
+        if selection.has(.directoryMoves), cluster.isChosen(oneIn: 4) { moveAllReplicas() }
+    }
+
+    /// Moves the replicas of a random broker into one of its log directories, as an operator does to empty a disk.
+    private func moveAllReplicas() {
+        guard admin.isIdle else { return }
+        let (broker, target) = (
+            cluster.pick(cluster.brokers), cluster.pick(cluster.plan.directories)
+        )
+        for partition in partitions { admin.move(partition, of: broker.id, to: target) }
     }
 
     /// Moves a partition's leadership without a failure, and delays the metadata of the other brokers. Those brokers

@@ -24,7 +24,8 @@ enum Fault: String, CaseIterable, Sendable {
     case segmentDamage
     /// A bit flips in the base offset or the leader epoch of a batch. The batch's checksum covers neither field.
     case batchHeaderDamage
-    /// The manifests of some logs have a flipped bit or are shortened while the broker is down.
+    /// The manifests of some logs have a flipped bit or are shortened while their broker is down, or all brokers lose
+    /// their manifests.
     case manifestDamage
     /// A bit of a journal flips, or the journal is shortened, while the broker is down.
     case journalDamage

@@ -15,6 +15,7 @@ extension FaultInjector {
         let node = cluster.pick(cluster.brokers)
         guard node.isServing else { return false }
         if fault == .logEndLoss { return loseLogEnd(on: node) }
+        if fault == .manifestDamage, cluster.isChosen(oneIn: 2) { return emptyAllManifests() }
         let candidates =
             fault == .journalDamage
             ? node.directories.map { "\($0)/\(JournalFile.name)" } : manifestPaths(on: node)
@@ -22,6 +23,15 @@ extension FaultInjector {
         guard !existing.isEmpty else { return false }
         let paths = cluster.shuffled(existing).prefix(cluster.randomInt(1...existing.count))
         restart(node) { for path in paths { damage(path, on: node) } }
+        return true
+    }
+
+    /// Empties the manifests on all serving brokers, which has the effect of a script that removes all `*.deleted`
+    /// files. No replica can then learn its log start offset from a replica with an intact manifest.
+    private func emptyAllManifests() -> Bool {
+        for node in cluster.brokers where node.isServing {
+            restart(node) { for path in manifestPaths(on: node) { shorten(path, to: 0, on: node) } }
+        }
         return true
     }
 
