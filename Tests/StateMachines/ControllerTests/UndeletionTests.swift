@@ -30,12 +30,14 @@ struct UndeletionTests {
     }
 
     /// Sends the reports of brokers whose logs end at the given offsets, and lets the controller's timer fire.
-    private mutating func report(_ ends: [(broker: BrokerID, end: Int64)]) throws {
+    private mutating func report(_ ends: [(broker: BrokerID, end: Int64)], start: Int64 = 0) throws
+    {
         for (broker, end) in ends {
             let epoch = try #require(cluster.image.broker(broker)?.epoch)
             let attempt = cluster.image.deletedTopic(id)?.attemptInProgress?.number ?? 0
-            let copy = DeletedTopicReport.PartitionCopy(
+            var copy = DeletedTopicReport.PartitionCopy(
                 index: 0, endOffset: end, highWatermark: max(end, 0), lastEpoch: end > 0 ? 0 : -1)
+            copy.startOffset = start
             let copies = DeletedTopicReport.TopicCopies(
                 topicID: id.uuid, attempt: attempt, brokerEpoch: epoch.rawValue, partitions: [copy])
             let result = try cluster.controller.reportDeletedTopics(
@@ -76,6 +78,18 @@ struct UndeletionTests {
         try report([(1, end), (2, 10), (3, 10)])
         #expect(cluster.partition("u")?.line == "leader 2 isr 2,3")
         #expect(cluster.image.topicID(named: "u") != id)
+    }
+
+    @Test mutating func `a replica that has missed DeleteRecords is not in the restored ISR`()
+        throws
+    {
+        try deleteTopic(isr: [1, 2])
+        try undelete()
+        try report([(3, 10)], start: 0)
+        try report([(1, 10)], start: 4)
+        // The retention of this replica is ahead of the retention of the other in-sync replica.
+        try report([(2, 10)], start: 6)
+        #expect(cluster.partition("t")?.line == "leader 2 isr 1,2")
     }
 
     @Test mutating func `an out-of-sync replica leads only if the request allows data loss`() throws

@@ -54,7 +54,7 @@ struct DeletedTopicCopies {
     /// The replicas with which a partition is restored.
     struct Election {
         let leader: BrokerID
-        /// The replicas whose logs are identical to the leader's log.
+        /// The replicas whose logs end like the leader's log, and that have missed no DeleteRecords request.
         let isr: [BrokerID]
         let leaderCopy: Copy
     }
@@ -87,7 +87,11 @@ struct DeletedTopicCopies {
             (copy.startOffset, identical.count == replicas.count ? 0 : copy.highWatermark)
         }
         let leader = identical.max(by: { rank($0.copy) < rank($1.copy) }) ?? longest
-        return Election(
-            leader: leader.broker, isr: identical.map(\.broker), leaderCopy: leader.copy)
+        // Such a copy must not be in the ISR either, because it could then lead after a failure. A replica that was in
+        // sync at the deletion has applied every acknowledged request, and only retention can make its start differ.
+        let isr = identical.filter {
+            complete.contains($0.broker) || $0.copy.startOffset == leader.copy.startOffset
+        }
+        return Election(leader: leader.broker, isr: isr.map(\.broker), leaderCopy: leader.copy)
     }
 }
