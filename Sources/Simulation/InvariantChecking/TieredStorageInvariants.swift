@@ -33,7 +33,8 @@ package final class TieredStorageInvariants {
         /// True once any object of the segment has been deleted. A write after that deletion leaves an orphaned object,
         /// which no broker tracks.
         var wasDeleted = false
-        /// True if the remote log metadata may have lost this segment. Only an operator can then remove the objects.
+        /// True if the objects may outlast the run, because the remote log metadata may have lost this segment or
+        /// because the grace period of its deletion may start in the future.
         var mayLeak = false
 
         var isComplete: Bool { objects.count == RemoteObjectKind.allCases.count }
@@ -46,6 +47,9 @@ package final class TieredStorageInvariants {
     private var partitions: [TopicPartition: PartitionState] = [:]
     private var segments: [TopicPartition: [RemoteSegmentName: Segment]] = [:]
     package private(set) var uploadCount = 0
+    /// Returns true while the clock of a broker is ahead. The grace period of a deletion starts at the time of that
+    /// clock, so the objects correctly stay for longer after the clock has been corrected.
+    package var isClockAhead: () -> Bool = { false }
 
     package init(_ store: SimulatedObjectStore, report: @escaping (Invariant, String) -> Void) {
         self.report = report
@@ -149,6 +153,9 @@ package final class TieredStorageInvariants {
     }
 
     private func objectChanged(_ key: String, content: SharedBytes?) {
+        if content != nil, isClockAhead(), let name = keys.parseDeletionMark(key) {
+            segments[TopicPartition(Identifier(name.topic), name.partition)]?[name]?.mayLeak = true
+        }
         guard let (name, kind) = keys.parse(key) else { return }
         let partition = TopicPartition(Identifier(name.topic), name.partition)
         var segment = segments[partition]?[name] ?? Segment()

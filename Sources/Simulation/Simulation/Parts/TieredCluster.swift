@@ -59,6 +59,9 @@ final class TieredCluster {
         for node in cluster.nodes { node.objectStore = store }
         let report = { [unowned checker = cluster.checker] in checker.report($0, $1) }
         invariants = TieredStorageInvariants(store, report: report)
+        invariants.isClockAhead = { [clocks = cluster.brokers.map(\.clock)] in
+            clocks.contains { $0.skew > .zero }
+        }
         cluster.checker.tiering = invariants
         transactions = TransactionHistory(report: report)
     }
