@@ -100,7 +100,7 @@ extension FaultInjector {
             }
             node.disk.replacementFault = nil
             cluster.timeline.add("node \(node.id.rawValue) can write its checkpoints again")
-            cluster.time.schedule(after: delay) { node.start() }
+            start(node, after: delay)
         }
     }
 }

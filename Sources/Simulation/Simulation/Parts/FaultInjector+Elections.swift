@@ -32,7 +32,7 @@ extension FaultInjector {
             guard node.isRunning, cluster.time.now < stormUntil else { return }
             faultCount += 1
             if losesPower { losePower(node) } else { node.kill() }
-            cluster.time.schedule(after: delay) { node.start() }
+            start(node, after: delay)
         }
     }
 
@@ -72,9 +72,7 @@ extension FaultInjector {
         cluster.time.schedule(after: delay) { [weak self] in self?.failLastReplica(last) }
         for node in inSync {
             delay += .milliseconds(cluster.randomInt(50...1_000))
-            cluster.time.schedule(after: delay) { [weak self] in
-                if self?.isOver == false { node.start() }
-            }
+            start(node, after: delay)
         }
     }
 

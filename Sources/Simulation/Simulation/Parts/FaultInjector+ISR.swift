@@ -44,9 +44,7 @@ extension FaultInjector {
             default: break
             }
             joiner.kill()
-            cluster.time.schedule(after: .milliseconds(cluster.randomInt(5...1_500))) {
-                joiner.start()
-            }
+            start(joiner, after: .milliseconds(cluster.randomInt(5...1_500)))
         }
     }
 

@@ -93,7 +93,7 @@ extension FaultInjector: SwarmPart {
         }
         for node in cluster.shuffled(cluster.brokers) {
             node.absentUntil = cluster.time.now + delay
-            cluster.time.schedule(after: delay) { node.start() }
+            start(node, after: delay)
             delay += .milliseconds(cluster.randomInt(0...400))
         }
         return true

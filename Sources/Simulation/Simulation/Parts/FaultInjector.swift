@@ -135,7 +135,9 @@ final class FaultInjector {
     }
 
     func jumpClock(of node: SimulatedNode) {
-        node.clock.set(aheadBy: .seconds(cluster.randomInt(-2_000...2_000)))
+        let offset = Duration.seconds(cluster.randomInt(-2_000...2_000))
+        cluster.timeline.add("the clock of node \(node.id.rawValue) is ahead by \(offset)")
+        node.clock.set(aheadBy: offset)
     }
 
     // MARK: Power and disks
@@ -294,7 +296,7 @@ final class FaultInjector {
             faultCount += 1
             injectedFaults.insert(.powerLossAfterTruncation)
             losePower(node)
-            cluster.time.schedule(after: downtime) { node.start() }
+            start(node, after: downtime)
         }
     }
 
@@ -359,6 +361,14 @@ final class FaultInjector {
     }
 
     // MARK: Healing
+
+    /// Starts a node after `delay`, unless the fault injection has ended or is suspended by then. `end` has started the
+    /// node in that case, and an episode may have stopped the node again and rely on its absence.
+    func start(_ node: SimulatedNode, after delay: Duration) {
+        cluster.time.schedule(after: delay) { [weak self] in
+            if self?.isOver == false { node.start() }
+        }
+    }
 
     /// Ends fault injection and heals all faults.
     func end() {
