@@ -1,3 +1,4 @@
+internal import LogStorage
 internal import Model
 internal import Ports
 internal import SimulatedIO
@@ -237,8 +238,13 @@ final class FaultInjector {
         var batches = cluster.checker.repairableBatches(topicPartition, on: node.id)
         if inHeader {
             // If the flip moved a batch above the committed end, the checker would treat it as a newly committed batch.
-            let limit = cluster.checker.committedEnd(of: topicPartition) - 8
-            batches.removeAll { $0.offsets.upperBound > limit }
+            let end = cluster.checker.committedEnd(of: topicPartition)
+            // The checker stops parsing a segment at a wrong base offset, so the rest of the segment must be committed.
+            let lastPath = node.paths(of: topicPartition, endingIn: ".log").last { path in
+                let name = path.split(separator: "/").last.flatMap { SegmentFileName(String($0)) }
+                return name?.offset ?? .zero <= end
+            }
+            batches.removeAll { $0.path == lastPath || end - 8 < $0.offsets.upperBound }
         }
         guard !batches.isEmpty else { return false }
         let batch = batches[cluster.randomInt(0...batches.count - 1)]
