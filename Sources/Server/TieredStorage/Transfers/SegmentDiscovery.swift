@@ -45,8 +45,12 @@ final class SegmentDiscovery {
     private var list: RemoteSegmentList? { service.metadata[name.key] }
 
     func start() {
-        // An outage of the store must not stop the producers of a partition that shows no sign of a loss.
-        let hasHistory = logEnd > .zero || list != nil
+        // An outage of the store must not stop the producers of a partition that shows no sign of a loss. An index
+        // that extends beyond the log is such a sign, because an interrupted attempt may have indexed only a part of
+        // the bucket. The replica would then reuse the offsets of the remaining segments.
+        let isBehindIndex =
+            list?.segments.contains { $0.state == .copyFinished && $0.endOffset >= logEnd } == true
+        let hasHistory = (logEnd > .zero || list != nil) && !isBehindIndex
         if hasHistory {
             timer = context.loop.scheduleTimer(at: context.loop.now + Self.listingTimeout) {
                 [self] in
