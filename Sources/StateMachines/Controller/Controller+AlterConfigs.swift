@@ -135,15 +135,21 @@ extension Controller {
     private func checkResource(
         _ resource: ConfigResource, _ draft: MetadataDraft
     ) throws(ControllerError) {
+        guard !resource.name.isEmpty || resource.kind == .broker else {
+            throw ControllerError(.invalidRequest, "Default resources are not allowed here.")
+        }
         switch resource.kind {
         case .topic:
+            if let validationError = TopicNameValidator.validationError(in: resource.name) {
+                throw ControllerError(.invalidTopicException, validationError)
+            }
             guard draft.image.topicID(named: resource.name) != nil else {
                 throw ControllerError(
                     .unknownTopicOrPartition, "The topic '\(resource.name)' does not exist.")
             }
         case .broker:
             guard !resource.name.isEmpty else { return }
-            guard let number = Int32(resource.name.text) else {
+            guard let number = Int32(resource.name.text), number >= 0 else {
                 throw ControllerError(.invalidRequest, "Invalid broker name \(resource.name)")
             }
             let id = BrokerID(number)
@@ -151,10 +157,7 @@ extension Controller {
                 throw ControllerError(
                     .brokerIdNotRegistered, "No broker with id \(number) found.")
             }
-        case .group, .clientMetrics:
-            guard !resource.name.isEmpty else {
-                throw ControllerError(.invalidRequest, "Default resources are not allowed here.")
-            }
+        case .group, .clientMetrics: return
         default:
             throw ControllerError(
                 .invalidRequest, "Unsupported resource type \(resource.kind.rawValue)")

@@ -101,8 +101,10 @@ extension Controller {
         guard value > 0, value.isFinite else {
             throw ControllerError(.invalidRequest, "Quota \(key) must be greater than 0")
         }
-        guard !limit.isInteger || value == value.rounded() && value < 0x1p63 else {
-            throw ControllerError(.invalidRequest, "Configuration \(key) must be a Long value")
+        // Clients send Int64.max for an unlimited quota. As a Double, that number is rounded up to 2^63.
+        let (type, maximum) = isAddress ? ("an Int", Double(Int32.max)) : ("a Long", 0x1p63)
+        guard !limit.isInteger || value == value.rounded() && value <= maximum else {
+            throw ControllerError(.invalidRequest, "Configuration \(key) must be \(type) value")
         }
     }
 }

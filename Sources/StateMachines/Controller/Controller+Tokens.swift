@@ -71,18 +71,23 @@ extension Controller {
     public func renewToken(
         _ id: Identifier?, by principal: Identifier, for period: Duration?, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<Timestamp> {
-        let token = try renewableToken(id, of: principal, at: now)
+        let token = try delegationToken(id)
+        // As in Kafka, a renewal checks the expiry before the ownership.
+        guard !token.isExpired(at: now) else { throw ControllerError(.delegationTokenExpired) }
+        try checkRenewer(principal, of: token)
         return extendExpiry(token, for: min(period ?? tokenPeriod, tokenPeriod), at: now)
     }
 
-    /// Sets a delegation token to expire after `period`, or removes it immediately if `period` is nil. Returns the
-    /// expiry time.
+    /// Sets a delegation token to expire after `period`, or removes it immediately if `period` is nil. A token that has
+    /// already expired can only be removed. Returns the expiry time.
     public func expireToken(
         _ id: Identifier?, by principal: Identifier, after period: Duration?, at now: Timestamp
     ) throws(ControllerError) -> ControllerResult<Timestamp> {
-        let token = try renewableToken(id, of: principal, at: now)
-        if let period { return extendExpiry(token, for: period, at: now) }
-        return ControllerResult([Self.removalRecord(of: token)], now)
+        let token = try delegationToken(id)
+        try checkRenewer(principal, of: token)
+        guard let period else { return ControllerResult([Self.removalRecord(of: token)], now) }
+        guard !token.isExpired(at: now) else { throw ControllerError(.delegationTokenExpired) }
+        return extendExpiry(token, for: period, at: now)
     }
 
     /// Removes expired delegation tokens.
@@ -116,20 +121,22 @@ extension Controller {
         }
     }
 
-    /// Returns the delegation token with the given id. Throws if it is unknown or expired, or if `principal` may not
-    /// renew it.
-    private func renewableToken(
-        _ id: Identifier?, of principal: Identifier, at now: Timestamp
-    ) throws(ControllerError) -> DelegationTokenRecord {
+    /// Returns the delegation token with the given id. Throws if it is unknown.
+    private func delegationToken(_ id: Identifier?) throws(ControllerError) -> DelegationTokenRecord
+    {
         try requireTokens()
         guard let id, let token = image.delegationToken(id) else {
             throw ControllerError(.delegationTokenNotFound)
         }
-        guard !token.isExpired(at: now) else { throw ControllerError(.delegationTokenExpired) }
+        return token
+    }
+
+    private func checkRenewer(_ principal: Identifier, of token: DelegationTokenRecord)
+        throws(ControllerError)
+    {
         guard token.mayBeRenewed(by: principal) else {
             throw ControllerError(.delegationTokenOwnerMismatch)
         }
-        return token
     }
 
     private func extendExpiry(

@@ -121,6 +121,9 @@ struct ConfigAlterationTests {
                 ConfigResource(.broker, "9"), [.init("log.retention.ms", .set, "1")],
                 .brokerIdNotRegistered
             ),
+            (ConfigResource(.broker, "-1"), [], .invalidRequest),
+            (ConfigResource(.topic, ""), [], .invalidRequest),
+            (ConfigResource(.topic, "a b"), [], .invalidTopicException),
             (one, [.init("node.id", .set, "3")], .invalidRequest),
             (one, [.init("log.retention.ms", .set, "x")], .invalidRequest),
             (ConfigResource(ConfigResourceKind(rawValue: 99), "1"), [], .invalidRequest),

@@ -41,6 +41,11 @@ struct QuotaTests {
         #expect(alter(&cluster, [ann], [("producer_byte_rate", nil)]) == nil)
     }
 
+    @Test func `a byte rate quota may be the largest 64-bit integer`() {
+        var cluster = ControllerFixture()
+        #expect(alter(&cluster, [ann], [("producer_byte_rate", Double(Int64.max))]) == nil)
+    }
+
     @Test func `an invalid quota change is rejected and has no effect`() {
         var cluster = ControllerFixture()
         let good: (key: String, value: Double?) = ("producer_byte_rate", 1)
@@ -57,6 +62,8 @@ struct QuotaTests {
             ([ann], [good, ("nonsense", 1)]),
             ([ann], [("producer_byte_rate", 0)]),
             ([ann], [("producer_byte_rate", 1.5)]),
+            ([ann], [("producer_byte_rate", 0x1p64)]),
+            ([address], [("connection_creation_rate", 0x1p31)]),
             ([ann], [("producer_byte_rate", .infinity)]),
             ([ann], [("producer_byte_rate", .nan)]),
             ([ann], [good, good]),

@@ -119,6 +119,24 @@ struct TokenTests {
                 == .delegationTokenExpired)
     }
 
+    @Test func `the owner can remove an expired delegation token but cannot change its expiry`()
+        throws
+    {
+        var cluster = cluster()
+        try issue("t", in: &cluster, lifetime: .seconds(30), at: 0)
+        let cases: [(Identifier, Duration?, ErrorCode?)] = [
+            ("User:eve", nil, .delegationTokenOwnerMismatch),
+            ("User:ann", .seconds(1), .delegationTokenExpired), ("User:ann", nil, nil),
+        ]
+        for (principal, period, expected) in cases {
+            let code = rejection {
+                _ = try cluster.controller.expireToken(
+                    "t", by: principal, after: period, at: 40_000)
+            }
+            #expect(code == expected)
+        }
+    }
+
     @Test func `an expired delegation token is removed by the next periodic scan`() throws {
         var cluster = cluster()
         try issue("short", in: &cluster, lifetime: .seconds(30), at: 0)
