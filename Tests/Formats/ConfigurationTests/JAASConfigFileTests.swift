@@ -40,8 +40,13 @@ struct JAASConfigFileTests {
         #expect(properties["listener.name.controller.plain.sasl.jaas.config"] == "mine")
     }
 
-    @Test(arguments: ["", "KafkaServer {", "a=b", "KafkaServer { Plain required }"])
-    func `a JAAS file without a valid section is rejected`(text: String) {
+    @Test(arguments: ["\n", "KafkaServer {\n};"])
+    func `a JAAS file may have no login modules`(text: String) throws {
+        #expect(try JAASConfigFile(parsing: text).modules(inSection: "KafkaServer").isEmpty)
+    }
+
+    @Test(arguments: ["KafkaServer {", "a=b", "KafkaServer { Plain required }"])
+    func `a JAAS file with a malformed section is rejected`(text: String) {
         #expect(throws: JAASConfigFile.ParseError.self) { try JAASConfigFile(parsing: text) }
     }
 }

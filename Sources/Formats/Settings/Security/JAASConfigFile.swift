@@ -20,7 +20,7 @@ public struct JAASConfigFile: Hashable, Sendable {
     /// Returns the login modules of a section in order. The array is empty if the file has no such section.
     public func modules(inSection name: String) -> [LoginModule] { sections[name] ?? [] }
 
-    /// Parses the text of a JAAS configuration file.
+    /// Parses the text of a JAAS configuration file. As in Java, the file may be empty.
     ///
     /// - Throws: ``ParseError`` if the text is malformed.
     public init(parsing text: String) throws(ParseError) {
@@ -37,7 +37,6 @@ public struct JAASConfigFile: Hashable, Sendable {
             }
             guard parser.take(";") else { throw ParseError() }
         }
-        guard !sections.isEmpty else { throw ParseError() }
         self.sections = sections
     }
 }
