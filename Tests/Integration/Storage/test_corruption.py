@@ -299,6 +299,21 @@ class Corruption(unittest.TestCase):
         self.assertEqual([int(line.split(":")[0]) for line in read.splitlines()], [n for n in range(65) if n != hole])
         self.wait_for(1, "shareRecordsLost")
 
+    def test_consumer_of_a_newly_damaged_segment_gets_its_error_before_the_periodic_checkpoint(self):
+        self.cluster = Cluster(1, log_flush_offset_checkpoint_interval_ms=3_600_000)
+        self.addCleanup(self.cluster.stop)
+        self.cluster.start()
+        self.cluster.create_topic("alone", 1, 1, segment_bytes=MIB)
+        self.write("alone", 12)
+        with open(self.file(1, "alone", "log"), "r+b") as file:
+            file.write(bytes(100))
+            file.flush()
+            os.fsync(file.fileno())
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+        message = self.reader(0).poll(30)
+        self.assertIsNotNone(message, "the consumer received only retriable errors")
+        self.assertEqual(message.error().code(), KafkaError.INVALID_MSG)
+
     def reader(self, offset):
         consumer = Consumer(
             {"bootstrap.servers": self.cluster.bootstrap, "group.id": "reader", "enable.auto.commit": False}

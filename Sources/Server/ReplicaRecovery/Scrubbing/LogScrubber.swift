@@ -59,6 +59,8 @@ final class LogScrubber {
     private static let urgentMax = 64
     private static let recheckDelay = Duration.seconds(1)
     private var isRecheckScheduled = false
+    /// The partitions whose logs are being synced so that an urgent check can start.
+    private var checkpointing: Set<PartitionKey> = []
     /// The corrupt segments that have been logged and are not repaired yet.
     var corruptSegments: Set<SegmentKey> = []
     /// The leadership transfers of the leaders that have a corrupt range and are looking for a successor.
@@ -109,8 +111,8 @@ final class LogScrubber {
         if runs[partition.directory.id] == nil { scrubNext(in: partition.directory) }
     }
 
-    /// Returns the next urgent check in `directory`. Data written since the last checkpoint cannot be checked until the
-    /// next checkpoint.
+    /// Returns the next urgent check in `directory`. Data above the checkpointed recovery point cannot be checked, so
+    /// this method requests a checkpoint for such data.
     private func nextUrgent(in directory: LogDirectoryHandle) -> SegmentScrub? {
         for segment in urgent where replicaManager.partitions[segment.key]?.directory === directory
         {
@@ -126,6 +128,7 @@ final class LogScrubber {
             let bound = partition.leader == nil ? partition.highWatermark : log.logEndOffset
             if log.scan(at: offset, below: bound) == nil { closeSegment(of: partition, at: offset) }
             guard let scan = log.scan(at: offset, below: bound) else {
+                requestCheckpoint(of: partition)
                 scheduleRecheck()
                 continue
             }
@@ -142,6 +145,14 @@ final class LogScrubber {
         } catch {
             partition.storageFailed(error)
         }
+    }
+
+    private func requestCheckpoint(of partition: Partition) {
+        let (log, key) = (partition.log, partition.key)
+        guard !partition.isOffline, log.minCheckpointedRecoveryPoint < log.logEndOffset,
+            checkpointing.insert(key).inserted
+        else { return }
+        partition.advanceRecoveryPoint { [weak self] in self?.checkpointing.remove(key) }
     }
 
     private func scheduleRecheck() {

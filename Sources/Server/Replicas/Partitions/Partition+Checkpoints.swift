@@ -26,4 +26,13 @@ extension Partition {
         }
         if log.isRecoveryPointLowered { context.controlPlane?.run { $0.requestCheckpoints() } }
     }
+
+    /// Syncs the log and then requests new checkpoint files, without waiting for the periodic checkpoint. Calls `done`
+    /// after the sync.
+    package func advanceRecoveryPoint(_ done: @escaping () -> Void) {
+        replicaManager.groupCommit.pacedFlusher(of: directory).checkpoint([self]) { [context] in
+            context.controlPlane?.run { $0.requestCheckpoints() }
+            done()
+        }
+    }
 }
