@@ -1,3 +1,4 @@
+internal import Configuration
 internal import Groups
 package import Metadata
 package import Model
@@ -36,6 +37,8 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
     package private(set) lazy var sharePersister = SharePersister(self)
     /// The coordinator managers of all shards by shard index, including this one. Set before the loops serve requests.
     package var peers: [LoopBound<CoordinatorManager>] = []
+    /// The entries of `group.coordinator.rebalance.protocols`, which cannot change at run time.
+    private let rebalanceProtocols: [String]
 
     package init(replicaManager: ReplicaManager, appender: RecordAppender, topicWaiter: TopicWaiter)
     {
@@ -44,6 +47,19 @@ package final class CoordinatorManager: TransactionCoordinatorClient {
         self.appender = appender
         self.topicWaiter = topicWaiter
         groupMetrics = GroupMetrics(registry: context.node.metrics)
+        rebalanceProtocols = context.brokerSettings.list("group.coordinator.rebalance.protocols")
+    }
+
+    /// True if the finalized `group.version` and the broker's settings enable consumer groups (KIP-848).
+    package var servesConsumerGroups: Bool {
+        context.image.level(of: FeatureName.groupVersion) >= 1
+            && rebalanceProtocols.contains("consumer")
+    }
+
+    /// True if the finalized `streams.version` and the broker's settings enable streams groups (KIP-1071).
+    package var servesStreamsGroups: Bool {
+        context.image.level(of: FeatureName.streamsVersion) >= 1
+            && rebalanceProtocols.contains("streams")
     }
 
     /// Starts the partition's transaction or share coordinator, if it needs one, after a leader election.

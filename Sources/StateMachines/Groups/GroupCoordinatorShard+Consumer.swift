@@ -105,9 +105,14 @@ extension GroupCoordinatorShard {
         let id = draft.group.id
         let before = draft.group.members[member.id]
         if member != before { draft.add(ConsumerGroupRecordFactory.memberRecord(id, member)) }
+        // A new member that only has an unresolved regex cannot receive partitions. The resolution bumps the epoch.
+        let awaitsResolution =
+            member.topics.isEmpty && member.pattern.map { draft.group.patterns[$0] == nil } == true
         let hasChanged =
-            before == nil || member.topics != before?.topics || member.pattern != before?.pattern
-            || member.rackID != before?.rackID
+            before.map {
+                member.topics != $0.topics || member.pattern != $0.pattern
+                    || member.rackID != $0.rackID
+            } ?? !awaitsResolution
         if member.pattern != before?.pattern {
             draft.removeUnusedPatterns()
             if let pattern = member.pattern, draft.group.patterns[pattern] == nil {

@@ -88,6 +88,8 @@ extension ConsumerGroupDraft {
             ])
         }
         add(ConsumerGroupRecordFactory.groupEpochRecord(old.id, epoch: old.generation, hash: 0))
+        // The timestamp 0 lets the next target assignment start without waiting for the assignment interval.
+        add(ConsumerGroupRecordFactory.target(old.id, epoch: old.generation, at: Timestamp(0)))
     }
 }
 

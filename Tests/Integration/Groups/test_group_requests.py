@@ -6,19 +6,38 @@ import unittest
 import pytest
 
 from support.clients.raw_client import RawClient
-from support.clients.raw_request_case import NONE, UNSUPPORTED_VERSION, RawRequestCase
+from support.clients.raw_request_case import NONE, NOT_FOUND, UNSUPPORTED_VERSION, RawRequestCase
 from support.cluster import Cluster, run
 
 pytestmark = pytest.mark.core
 
-INCONSISTENT_GROUP_PROTOCOL, MEMBER_ID_REQUIRED = 23, 79
+INCONSISTENT_GROUP_PROTOCOL, INVALID_GROUP_ID, UNKNOWN_MEMBER_ID, MEMBER_ID_REQUIRED = 23, 24, 25, 79
 
 
 class ConsumerGroupRequests(RawRequestCase):
     def join_consumer_member(self, **subscription):
         fields = {"GroupId": self.name, "MemberId": "member", "RebalanceTimeoutMs": 60_000, "TopicPartitions": []}
         reply = self.ask("ConsumerGroupHeartbeat", 1, **fields, **subscription)
-        self.assertEqual(reply["ErrorCode"], NONE, reply)
+        self.assertEqual((reply["ErrorCode"], reply["MemberEpoch"]), (NONE, 2), reply)
+
+    def test_heartbeat_with_an_instance_id_that_no_member_has_is_rejected(self):
+        self.join_consumer_member(SubscribedTopicNames=["orders"])
+        fields = {"GroupId": self.name, "MemberId": "member", "MemberEpoch": 2, "InstanceId": "unknown"}
+        self.assertEqual(self.ask("ConsumerGroupHeartbeat", 1, **fields)["ErrorCode"], UNKNOWN_MEMBER_ID)
+
+    def test_describe_distinguishes_an_unknown_group_from_a_group_of_another_type(self):
+        def error():
+            (group,) = self.ask("ShareGroupDescribe", 1, GroupIds=[self.name])["Groups"]
+            return group["ErrorCode"], group["ErrorMessage"]
+
+        self.assertEqual(error(), (NOT_FOUND, f"Group {self.name} not found."))
+        self.join_consumer_member(SubscribedTopicNames=["orders"])
+        self.assertEqual(error(), (NOT_FOUND, f"Group {self.name} is not a share group."))
+
+    def test_describe_rejects_an_empty_group_id(self):
+        self.name = ""
+        for api in ("ConsumerGroupDescribe", "ShareGroupDescribe", "StreamsGroupDescribe"):
+            self.assertEqual(self.ask(api, 1, GroupIds=[""])["Groups"][0]["ErrorCode"], INVALID_GROUP_ID, api)
 
     def test_member_joins_with_only_an_empty_regular_expression(self):
         self.join_consumer_member(SubscribedTopicRegex="")
@@ -59,8 +78,16 @@ class DisabledConsumerProtocol(unittest.TestCase):
         cluster.start()
         return cluster
 
-    def test_describe_is_unsupported_if_the_rebalance_protocols_omit_consumer(self):
-        self.assert_describe_is_unsupported(self.start(group_coordinator_rebalance_protocols="classic"))
+    def test_requests_of_omitted_rebalance_protocols_are_unsupported_even_without_a_coordinator(self):
+        cluster = self.start(group_coordinator_rebalance_protocols="classic")
+        self.assert_describe_is_unsupported(cluster)
+        with RawClient(cluster.port(1)) as connection:
+            responses = [
+                connection.call("ConsumerGroupHeartbeat", 1, GroupId="group"),
+                connection.call("StreamsGroupHeartbeat", 0, GroupId="group"),
+                connection.call("StreamsGroupDescribe", 0, GroupIds=["group"])["Groups"][0],
+            ]
+        self.assertEqual([response["ErrorCode"] for response in responses], [UNSUPPORTED_VERSION] * 3)
 
     def test_describe_is_unsupported_after_a_downgrade_of_group_version(self):
         cluster = self.start()

@@ -182,6 +182,7 @@ class ShareFetch(unittest.TestCase):
     def test_share_session_epoch_is_validated_on_each_request(self):
         self.assertEqual(self.fetch("one", 1)["ErrorCode"], NO_SESSION)
         self.assertEqual(self.acknowledge("one", 1, {}), NO_SESSION)
+        self.assertEqual(self.acknowledge("one", 0, {}), WRONG_EPOCH)
         self.assertEqual(self.fetch("one", 0, {0: [(0, 0, [ACCEPT])]})["ErrorCode"], INVALID_REQUEST)
         self.assertEqual(self.fetch("one", 0)["ErrorCode"], NONE)
         self.assertEqual(self.fetch("one", 2)["ErrorCode"], WRONG_EPOCH)

@@ -18,7 +18,7 @@ struct ConsumerGroupTests {
         var one = FakeConsumer(id: "one")
         fixture.sendHeartbeat(&one)
         #expect(one.error == .none)
-        #expect(one.epoch == 1)
+        #expect(one.epoch == 2)
         #expect(one.owned.count == 6)
         #expect(fixture.shard.describeConsumer("g")?.state == "Stable")
         #expect(fixture.rebalances.map(\.cause) == [.memberJoined])
@@ -32,19 +32,19 @@ struct ConsumerGroupTests {
         var two = FakeConsumer(id: "two")
         fixture.sendHeartbeat(&one)
         fixture.sendHeartbeat(&two)
-        #expect(two.epoch == 2)
+        #expect(two.epoch == 3)
         #expect(two.owned.isEmpty)
         #expect(fixture.shard.describeConsumer("g")?.state == "Reconciling")
         let before = one.owned
         fixture.sendHeartbeat(&one)
-        #expect(one.epoch == 1)
+        #expect(one.epoch == 2)
         #expect(one.owned.count == 3)
         // The first member never loses the partitions that it keeps. The second waits for the revocation.
         #expect(one.owned.subtracting(before).isEmpty)
         fixture.sendHeartbeat(&two)
         #expect(two.owned.isEmpty)
         fixture.sendHeartbeat(&one)
-        #expect(one.epoch == 2)
+        #expect(one.epoch == 3)
         fixture.sendHeartbeat(&two)
         #expect(two.owned.count == 3)
         #expect(two.owned.intersection(one.owned).isEmpty)
@@ -72,11 +72,11 @@ struct ConsumerGroupTests {
         fixture.sendHeartbeat(&one)
         var late = one
         fixture.sendHeartbeat(&one)
-        #expect(one.epoch == 2)
+        #expect(one.epoch == 3)
         fixture.sendHeartbeat(&late)
         #expect(late.error == .none)
-        #expect(late.epoch == 2)
-        late.epoch = 1
+        #expect(late.epoch == 3)
+        late.epoch = 2
         late.owned = one.owned.union(two.owned).union(
             PartitionSet([(TopicID(UUID(high: 1, low: 1)), [0])]))
         fixture.sendHeartbeat(&late)
@@ -160,7 +160,7 @@ struct ConsumerGroupTests {
         fixture.sendHeartbeat(&back)
         #expect(back.error == .none)
         #expect(back.owned == share)
-        #expect(fixture.shard.describeConsumer("g")?.epoch == 2)
+        #expect(fixture.shard.describeConsumer("g")?.epoch == 3)
     }
 
     @Test func `the partitions of a member that leaves are reassigned to the remaining members`()
@@ -188,7 +188,7 @@ struct ConsumerGroupTests {
                 larger, topics: ["t"], now: fixture.now, time: fixture.time))
         fixture.sendHeartbeat(&one)
         #expect(one.owned.count == 8)
-        #expect(one.epoch == 2)
+        #expect(one.epoch == 3)
     }
 
     @Test func `a subscription change updates the member's assignment`() throws {
@@ -210,24 +210,24 @@ struct ConsumerGroupTests {
             image: try GroupCoordinatorFixture.image([("t", 6), ("u", 2), ("v", 1)]))
         var one = FakeConsumer(id: "one")
         fixture.sendHeartbeat(&one, topics: ["t", "u", "v"])
-        #expect((one.owned.count, one.epoch) == (9, 1))
+        #expect((one.owned.count, one.epoch) == (9, 2))
         let everything = one.owned
         fixture.sendHeartbeat(&one, topics: ["u", "v"])
-        #expect((one.owned.count, one.epoch) == (3, 1))
+        #expect((one.owned.count, one.epoch) == (3, 2))
         // The member unsubscribes from a second topic before it confirms the first revocation.
         fixture.sendHeartbeat(&one, topics: ["v"]) { $0.owned = everything }
-        #expect((one.owned.count, one.epoch) == (1, 1))
+        #expect((one.owned.count, one.epoch) == (1, 2))
         let reloaded = fixture.failOver().shard.consumers.groups["g"]?.members["one"]
         #expect([reloaded?.assigned.count, reloaded?.revoking.count] == [1, 8])
         fixture.sendHeartbeat(&one)
-        #expect((one.owned.count, one.epoch) == (1, 1))
+        #expect((one.owned.count, one.epoch) == (1, 2))
         // The member subscribes again to a topic that is still in its target assignment.
         fixture.sendHeartbeat(&one, topics: ["u", "v"])
-        #expect((one.owned.count, one.epoch) == (1, 1))
-        #expect(fixture.shard.describeConsumer("g")?.targetEpoch == 1)
+        #expect((one.owned.count, one.epoch) == (1, 2))
+        #expect(fixture.shard.describeConsumer("g")?.targetEpoch == 2)
         fixture.advanceTime(.seconds(1))
         fixture.sendHeartbeat(&one)
-        #expect((one.owned.count, one.epoch) == (3, 4))
+        #expect((one.owned.count, one.epoch) == (3, 5))
         #expect(fixture.shard.describeConsumer("g")?.state == "Stable")
     }
 
@@ -242,6 +242,7 @@ struct ConsumerGroupTests {
             $0.topics = nil
             $0.pattern = "t.*"
         }
+        #expect(two.epoch == one.epoch, "an unresolved regex must not bump the group epoch")
         fixture.perform(
             fixture.shard.applyResolvedRegexes(
                 "g", [("t.*", ["t"])], version: 1, now: fixture.now, time: fixture.time))
@@ -374,11 +375,11 @@ struct ConsumerGroupTests {
         let fixture = try fixture()
         var one = FakeConsumer(id: "one")
         fixture.sendHeartbeat(&one)
-        #expect(fixture.commit("g", MemberIdentity("one", generation: 1)) == .offsets([.none]))
+        #expect(fixture.commit("g", MemberIdentity("one", generation: 2)) == .offsets([.none]))
         #expect(
-            fixture.commit("g", MemberIdentity("one", generation: 0)) == .error(.staleMemberEpoch))
+            fixture.commit("g", MemberIdentity("one", generation: 1)) == .error(.staleMemberEpoch))
         #expect(
-            fixture.commit("g", MemberIdentity("one", generation: 2)) == .error(.staleMemberEpoch))
+            fixture.commit("g", MemberIdentity("one", generation: 3)) == .error(.staleMemberEpoch))
         #expect(
             fixture.commit("g", MemberIdentity("two", generation: 1)) == .error(.unknownMemberId))
     }
@@ -396,10 +397,10 @@ struct ConsumerGroupTests {
         fixture.sendHeartbeat(&two)
         // The member revokes three partitions and then advances to the next epoch.
         for _ in 0..<2 { fixture.sendHeartbeat(&one) }
-        #expect((one.owned.count, one.epoch) == (3, 2))
+        #expect((one.owned.count, one.epoch) == (3, 3))
         fixture.sendHeartbeat(&two)
         func codes(_ member: Identifier, _ fixture: GroupCoordinatorFixture) -> [GroupReply?] {
-            all.map { fixture.commit("g", MemberIdentity(member, generation: 1), key: $0) }
+            all.map { fixture.commit("g", MemberIdentity(member, generation: 2), key: $0) }
         }
         let expected: [GroupReply?] = all.map {
             one.owned.contains($0) ? .offsets([.none]) : .error(.staleMemberEpoch)
@@ -411,7 +412,7 @@ struct ConsumerGroupTests {
         two.epoch = MemberEpoch.leave
         fixture.sendHeartbeat(&two)
         fixture.sendHeartbeat(&one)
-        #expect((one.owned.count, one.epoch) == (6, 3))
+        #expect((one.owned.count, one.epoch) == (6, 4))
         #expect(codes("one", fixture) == expected)
     }
 

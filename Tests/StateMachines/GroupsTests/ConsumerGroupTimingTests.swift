@@ -38,9 +38,9 @@ struct ConsumerGroupTimingTests {
         #expect(one.owned.count == 6)
         // One target covers both new members, once the previous target is a second old.
         fixture.advanceTime(.milliseconds(599))
-        #expect(fixture.shard.describeConsumer("g")?.targetEpoch == 1)
+        #expect(fixture.shard.describeConsumer("g")?.targetEpoch == 2)
         fixture.advanceTime(.milliseconds(1))
-        #expect(fixture.shard.describeConsumer("g")?.targetEpoch == 3)
+        #expect(fixture.shard.describeConsumer("g")?.targetEpoch == 4)
         for _ in 0..<2 {
             fixture.sendHeartbeat(&one)
             fixture.sendHeartbeat(&two)
@@ -94,9 +94,9 @@ struct ConsumerGroupTimingTests {
         fixture.sendHeartbeat(&one)
         fixture.sendHeartbeat(&two)
         let next = fixture.failOver()
-        #expect(next.shard.describeConsumer("g")?.targetEpoch == 1)
-        next.advanceTime(.seconds(1))
         #expect(next.shard.describeConsumer("g")?.targetEpoch == 2)
+        next.advanceTime(.seconds(1))
+        #expect(next.shard.describeConsumer("g")?.targetEpoch == 3)
     }
 
     @Test func `the next heartbeat retries a target assignment whose write failed`() throws {
@@ -108,7 +108,7 @@ struct ConsumerGroupTimingTests {
         fixture.advanceTime(.seconds(2))
         fixture.failure = nil
         fixture.sendHeartbeat(&one)
-        #expect(fixture.shard.describeConsumer("g")?.targetEpoch == 2)
+        #expect(fixture.shard.describeConsumer("g")?.targetEpoch == 3)
     }
 
     @Test func `the assignment interval is skipped when the wall clock moves backwards`() throws {
@@ -117,7 +117,7 @@ struct ConsumerGroupTimingTests {
         fixture.sendHeartbeat(&one)
         fixture.clockOffset = .seconds(-3_600)
         fixture.sendHeartbeat(&two)
-        #expect(fixture.shard.describeConsumer("g")?.targetEpoch == 2)
+        #expect(fixture.shard.describeConsumer("g")?.targetEpoch == 3)
     }
 
     // MARK: Per-group overrides (KIP-848)
@@ -137,7 +137,7 @@ struct ConsumerGroupTimingTests {
         fixture.sendHeartbeat(&one)
         #expect(one.interval == .seconds(2))
         fixture.sendHeartbeat(&two)
-        #expect(fixture.shard.describeConsumer("g")?.targetEpoch == 2)
+        #expect(fixture.shard.describeConsumer("g")?.targetEpoch == 3)
         fixture.advanceTime(.seconds(49))
         #expect(fixture.shard.describeConsumer("g")?.members.count == 2)
         fixture.advanceTime(.seconds(1))
@@ -163,7 +163,7 @@ struct ConsumerGroupTimingTests {
         #expect(one.interval == .seconds(15))
         fixture.sendHeartbeat(&two)
         fixture.advanceTime(.seconds(15))
-        #expect(fixture.shard.describeConsumer("g")?.targetEpoch == 2)
+        #expect(fixture.shard.describeConsumer("g")?.targetEpoch == 3)
         fixture.advanceTime(.seconds(14))
         #expect(fixture.shard.describeConsumer("g")?.members.count == 2)
         fixture.advanceTime(.seconds(1))

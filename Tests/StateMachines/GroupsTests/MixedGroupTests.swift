@@ -92,6 +92,20 @@ struct MixedGroupTests {
         return members
     }
 
+    @Test
+    func `members of an upgraded group keep their epoch until the background assignment ends`()
+        throws
+    {
+        let fixture = try fixture()
+        fixture.shard.settings.consumer.offloadThreshold = 0
+        let tickets = classicGroup(fixture, 2).map { fixture.join("g", $0.id) }
+        #expect(fixture.joined(tickets[0])?.generation == 2)
+        var new = FakeConsumer(id: "new")
+        fixture.sendHeartbeat(&new)
+        let described = try #require(fixture.shard.describeConsumer("g"))
+        #expect([described.epoch, described.targetEpoch, new.epoch] == [3, 2, 2])
+    }
+
     private static func assignment(_ topics: [Identifier: [Int32]], userData: String = "")
         -> SharedBytes
     {

@@ -45,16 +45,14 @@ struct OffloadedAssignmentTests {
         let fixture = try fixture()
         var one = FakeConsumer(id: "1")
         fixture.sendHeartbeat(&one)
-        #expect((one.error, one.epoch, one.owned.count) == (.none, 0, 0))
+        #expect((one.error, one.epoch, one.owned.count) == (.none, 1, 0))
         #expect(one.interval == GroupCoordinatorShard.assignmentDelayMargin)
         #expect(state(fixture) == "Assigning")
         #expect(fixture.beginTargets() == 1)
         fixture.endTargets()
-        #expect(epochs(fixture) == [1, 1])
-        fixture.sendHeartbeat(&one) {
-            $0.epoch = 0; $0.rebalanceTimeout = .seconds(60); $0.topics = ["t"]
-        }
-        #expect((one.epoch, one.owned.count) == (1, 6))
+        #expect(epochs(fixture) == [2, 2])
+        fixture.sendHeartbeat(&one)
+        #expect((one.epoch, one.owned.count) == (2, 6))
         #expect(state(fixture) == "Stable")
     }
 
@@ -68,10 +66,10 @@ struct OffloadedAssignmentTests {
         #expect(fixture.beginTargets() == 0)
         fixture.endTargets()
         // The second member joined during the first computation, so another one follows.
-        #expect(epochs(fixture) == [2, 1])
+        #expect(epochs(fixture) == [3, 2])
         #expect(fixture.beginTargets() == 1)
         fixture.endTargets()
-        #expect(epochs(fixture) == [2, 2])
+        #expect(epochs(fixture) == [3, 3])
         settle(fixture, &members)
         #expect(members.map(\.owned.count) == [3, 3])
     }
@@ -92,7 +90,7 @@ struct OffloadedAssignmentTests {
         fixture.sendHeartbeat(&leaving)
         fixture.endTargets()
         let described = try #require(fixture.shard.describeConsumer("g"))
-        #expect([described.epoch, described.targetEpoch] == [5, 4])
+        #expect([described.epoch, described.targetEpoch] == [6, 5])
         #expect(described.members.map(\.id) == ["1", "3", "4"])
         #expect(described.members.reduce(0) { $0 + $1.target.count } < 6)
         var left = [members[0], members[2], four]
@@ -122,7 +120,7 @@ struct OffloadedAssignmentTests {
         fixture.sendHeartbeat(&two)
         let described = try #require(fixture.shard.describeConsumer("g"))
         #expect(described.members.map(\.target.count) == [3, 3])
-        #expect((two.owned.count, two.epoch) == (0, 2))
+        #expect((two.owned.count, two.epoch) == (0, 3))
         members.append(two)
         fixture.beginTargets()
         fixture.endTargets()
@@ -146,7 +144,7 @@ struct OffloadedAssignmentTests {
         var back = FakeConsumer(id: "1b", instance: "i")
         fixture.sendHeartbeat(&back)
         fixture.endTargets()
-        #expect(epochs(fixture) == [3, 3])
+        #expect(epochs(fixture) == [4, 4])
         let described = try #require(fixture.shard.describeConsumer("g"))
         #expect(described.members.map(\.target.count) == [2, 2, 2])
         var all = [back, members[1], third]
@@ -172,7 +170,7 @@ struct OffloadedAssignmentTests {
         #expect(fixture.log == before)
         #expect(fixture.beginTargets() == 1)
         fixture.endTargets()
-        #expect(epochs(fixture) == [1, 1])
+        #expect(epochs(fixture) == [2, 2])
     }
 
     @Test
@@ -185,7 +183,7 @@ struct OffloadedAssignmentTests {
         fixture.beginTargets()
         fixture.shard.settings.consumer.isOffloadEnabled = false
         fixture.sendHeartbeat(&members[1])
-        #expect(epochs(fixture) == [2, 2])
+        #expect(epochs(fixture) == [3, 3])
         let before = fixture.log
         fixture.endTargets()
         #expect(fixture.log == before)
@@ -219,20 +217,16 @@ struct OffloadedAssignmentTests {
         fixture.beginTargets()
         for task in fixture.tasks { fixture.shard.cancelTargetTask(task) }
         fixture.tasks = []
-        fixture.sendHeartbeat(&one) {
-            $0.epoch = 0; $0.rebalanceTimeout = .seconds(60); $0.topics = ["t"]
-        }
+        fixture.sendHeartbeat(&one)
         #expect(fixture.beginTargets() == 1)
         fixture.failure = .coordinatorNotAvailable
         fixture.endTargets()
         fixture.failure = nil
         #expect(state(fixture) == "Assigning")
-        fixture.sendHeartbeat(&one) {
-            $0.epoch = 0; $0.rebalanceTimeout = .seconds(60); $0.topics = ["t"]
-        }
+        fixture.sendHeartbeat(&one)
         #expect(fixture.beginTargets() == 1)
         fixture.endTargets()
-        #expect(epochs(fixture) == [1, 1])
+        #expect(epochs(fixture) == [2, 2])
     }
 
     @Test
@@ -254,7 +248,7 @@ struct OffloadedAssignmentTests {
     {
         let count = GroupCoordinatorShard.batchMax + 1
         var log: [GroupCoordinatorFixture.LogEntry] = [
-            .record(ConsumerGroupRecordFactory.groupEpochRecord("g", epoch: 1, hash: 0), in: nil)
+            .record(ConsumerGroupRecordFactory.groupEpochRecord("g", epoch: 2, hash: 0), in: nil)
         ]
         for number in 0..<count {
             var member = ConsumerMember(id: "m\(number)")
@@ -274,7 +268,7 @@ struct OffloadedAssignmentTests {
         #expect(fixture.beginTargets() == 1)
         fixture.endTargets()
         #expect(fixture.uncommitted.count == 2)
-        #expect(epochs(fixture) == [1, 1])
+        #expect(epochs(fixture) == [2, 2])
         let described = try #require(fixture.shard.describeConsumer("g"))
         #expect(described.members.allSatisfy { $0.target.count == 1 })
     }
@@ -287,7 +281,7 @@ struct OffloadedAssignmentTests {
         fixture.endTargets()
         fixture.sendHeartbeat(&one) { $0.epoch = -1 }
         #expect(fixture.beginTargets() == 0)
-        #expect(epochs(fixture) == [2, 2])
+        #expect(epochs(fixture) == [3, 3])
     }
 
     @Test func `a background assignment does not start until the assignment interval has elapsed`()
@@ -316,7 +310,7 @@ struct OffloadedAssignmentTests {
         var members = [FakeConsumer(id: "1"), FakeConsumer(id: "2")]
         for index in members.indices { fixture.sendHeartbeat(&members[index]) }
         #expect(fixture.requestedTargets.isEmpty)
-        #expect(epochs(fixture) == [2, 2])
+        #expect(epochs(fixture) == [3, 3])
     }
 
     @Test

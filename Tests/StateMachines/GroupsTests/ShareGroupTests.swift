@@ -18,11 +18,11 @@ struct ShareGroupTests {
         var one = FakeShareConsumer(id: "one")
         fixture.sendHeartbeat(&one)
         #expect(one.error == .none)
-        #expect(one.epoch == 1)
+        #expect(one.epoch == 2)
         #expect(one.owned.isEmpty)
         // The share state is initialized immediately, so the next heartbeat returns the assignment.
         fixture.sendHeartbeat(&one)
-        #expect(one.epoch == 2)
+        #expect(one.epoch == 3)
         #expect(one.owned.count == 3)
         #expect(fixture.shareCoordinator.states["s"]?.count == 3)
         #expect(fixture.shard.describeShare("s")?.state == "Stable")
@@ -86,7 +86,7 @@ struct ShareGroupTests {
     @Test func `a share group fences a wrong member epoch but accepts the previous one`() throws {
         let fixture = try fixture()
         let one = fixture.shareConsumer("one")
-        for (epoch, error) in [(7, ErrorCode.fencedMemberEpoch), (1, .none), (2, .none)] {
+        for (epoch, error) in [(7, ErrorCode.fencedMemberEpoch), (2, .none), (3, .none)] {
             var other = one
             other.epoch = Int32(epoch)
             fixture.sendHeartbeat(&other)
@@ -103,7 +103,7 @@ struct ShareGroupTests {
         let fixture = try fixture()
         let changes: [(inout ShareHeartbeat) -> Void] = [
             { $0.memberID = "" }, { $0.rackID = "" }, { $0.topics = [] }, { $0.topics = nil },
-            { $0.epoch = -2 },
+            { $0.epoch = -2 }, { $0.memberID = Identifier(String(repeating: "m", count: 37)) },
         ]
         for change in changes {
             var one = FakeShareConsumer(id: "one")
@@ -155,13 +155,13 @@ struct ShareGroupTests {
         #expect(one.owned.count == 3)
         var two = FakeShareConsumer(id: "two")
         fixture.sendHeartbeat(&two)
-        #expect(two.epoch == 2)
+        #expect(two.epoch == 3)
         #expect(two.owned.isEmpty)
         #expect(two.interval == .milliseconds(1050))
         fixture.advanceTime(.seconds(1))
         fixture.sendHeartbeat(&two)
         fixture.sendHeartbeat(&one)
-        #expect(two.epoch == 3)
+        #expect(two.epoch == 4)
         #expect(one.owned.count + two.owned.count == 3)
     }
 
@@ -246,7 +246,7 @@ struct ShareGroupTests {
         #expect(fixture.shareConsumer("one").epoch < 5)
         var deleted = DeletedShareGroups()
         deleted.add("other", lastEpoch: 40)
-        #expect(deleted.initialEpoch(of: "s", at: fixture.time) == 0)
+        #expect(deleted.initialEpoch(of: "s", at: fixture.time) == 1)
     }
 
     @Test func `a recreated share group's epoch stays below 2^24, as librdkafka requires`() {
@@ -257,7 +257,7 @@ struct ShareGroupTests {
         let first = deleted.initialEpoch(of: "compacted", at: time)
         #expect((1 << 20..<1 << 24).contains(first))
         #expect(deleted.initialEpoch(of: "compacted", at: time + .seconds(9)) != first)
-        #expect(deleted.initialEpoch(of: "large", at: time) == 0)
+        #expect(deleted.initialEpoch(of: "large", at: time) == 1)
     }
 
     @Test
@@ -266,7 +266,7 @@ struct ShareGroupTests {
         for number in 0...2 * DeletedShareGroups.rememberedMin {
             deleted.add("\(number)", lastEpoch: 7)
         }
-        #expect(deleted.initialEpoch(of: "0", at: Timestamp(0)) == 0)
+        #expect(deleted.initialEpoch(of: "0", at: Timestamp(0)) == 1)
         #expect(
             deleted.initialEpoch(of: "\(DeletedShareGroups.rememberedMin)", at: Timestamp(0))
                 == 7)

@@ -86,7 +86,7 @@ struct ShareStateManagementTests {
         #expect(
             fixture.codes(altered) == [.none, .unknownTopicOrPartition, .unknownTopicOrPartition])
         #expect(
-            fixture.shareCoordinator.states["s"] == [try key("t", 1): .init(epoch: 1, start: 7)])
+            fixture.shareCoordinator.states["s"] == [try key("t", 1): .init(epoch: 2, start: 7)])
         #expect(fixture.shard.describeShare("s")?.state == "Empty")
         var one = fixture.shareConsumer("one")
         #expect(one.owned.count == 3)
@@ -94,7 +94,7 @@ struct ShareStateManagementTests {
         #expect(fixture.error(alter([("t", 0, 7)])) == .nonEmptyGroup)
         fixture.sendHeartbeat(&one) { $0.epoch = -1 }
         #expect(fixture.codes(alter([("t", 1, 2)])) == [.none])
-        #expect(fixture.shareCoordinator.states["s"]?[try key("t", 1)] == .init(epoch: 5, start: 2))
+        #expect(fixture.shareCoordinator.states["s"]?[try key("t", 1)] == .init(epoch: 6, start: 2))
         #expect(fixture.error(alter([("t", 0, 7)], of: "")) == .invalidGroupId)
         _ = fixture.commit("g")
         #expect(fixture.error(alter([("t", 0, 7)], of: "g")) == .groupIdNotFound)

@@ -117,9 +117,9 @@ struct TransactionalOffsetTests {
         let fixture = GroupCoordinatorFixture(image: try GroupCoordinatorFixture.image([("t", 1)]))
         var one = FakeConsumer(id: "1")
         fixture.sendHeartbeat(&one)
-        #expect(commit(fixture, 9, MemberIdentity("1", generation: 1)) == .offsets([.none]))
+        #expect(commit(fixture, 9, MemberIdentity("1", generation: 2)) == .offsets([.none]))
         #expect(
-            commit(fixture, 9, MemberIdentity("1", generation: 0)) == .error(.illegalGeneration))
+            commit(fixture, 9, MemberIdentity("1", generation: 1)) == .error(.illegalGeneration))
         #expect(commit(fixture, 9, MemberIdentity("2", generation: 1)) == .error(.unknownMemberId))
     }
 

@@ -1,3 +1,4 @@
+internal import Groups
 internal import Metadata
 package import Model
 internal import Ports
@@ -65,8 +66,7 @@ extension SharePartitionManager {
         guard access?.authorize(.read, .group, group) != false else {
             return .failure(ShareRequestError(code: .groupAuthorizationFailed))
         }
-        // The limit is the length of a UUID in its canonical form (KIP-932).
-        guard let id, !id.isEmpty, id.utf8.count <= 36 else {
+        guard let id, !id.isEmpty, id.utf8.count <= ShareHeartbeat.memberIDBytesMax else {
             return .failure(ShareRequestError(code: .invalidRequest))
         }
         return .success(ShareSessionKey(group: group, id: id))

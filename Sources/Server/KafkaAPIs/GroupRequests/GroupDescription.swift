@@ -27,6 +27,14 @@ extension GroupDescription {
         self.groupID = groupID
         errorCode = error
     }
+
+    /// Sets the error for a group ID that is empty, that is unknown, or that belongs to a group of another type.
+    mutating func setNotFound(asGroupOfType type: String, in coordinator: GroupCoordinator) {
+        errorCode = groupID.isEmpty ? .invalidGroupId : .groupIdNotFound
+        errorMessage =
+            coordinator.stateMachine.exists(groupID)
+            ? "Group \(groupID) is not a \(type) group." : "Group \(groupID) not found."
+    }
 }
 
 /// The fields that the four group describe requests have in common.

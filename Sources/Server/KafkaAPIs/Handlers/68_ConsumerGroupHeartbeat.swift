@@ -23,7 +23,7 @@ enum ConsumerGroupHeartbeatHandler {
         let wire: ConsumerGroupHeartbeatRequest = try scope.request()
         let context = scope.context
         let shard = scope.shard
-        guard shard.context.image.level(of: FeatureName.groupVersion) >= 1 else {
+        guard shard.coordinatorManager.servesConsumerGroups else {
             context.respond(Response(reply: .error(.unsupportedVersion)))
             return
         }
@@ -33,10 +33,6 @@ enum ConsumerGroupHeartbeatHandler {
         shard.coordinatorManager.withGroupCoordinator(request.groupID) { error in
             context.respond(Response(reply: .error(error)))
         } _: { coordinator in
-            guard coordinator.stateMachine.settings.consumer.isEnabled else {
-                context.respond(Response(reply: .error(.unsupportedVersion)))
-                return
-            }
             coordinator.recordHeartbeat(
                 from: context.principal, in: request.groupID,
                 subscribing: request.pattern?.isEmpty == false)

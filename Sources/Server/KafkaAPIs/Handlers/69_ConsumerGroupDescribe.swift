@@ -1,5 +1,4 @@
 internal import Bytes
-internal import Configuration
 internal import Coordinators
 internal import Groups
 internal import Metadata
@@ -17,13 +16,14 @@ enum ConsumerGroupDescribeHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: ConsumerGroupDescribeRequest = try scope.request()
         let image = scope.shard.context.image
-        let settings = scope.shard.context.brokerSettings
-        let isEnabled =
-            image.level(of: FeatureName.groupVersion) >= 1
-            && settings.list("group.coordinator.rebalance.protocols").contains("consumer")
-        scope.describeGroups(request, into: \.groups, isSupported: isEnabled) {
-            group, coordinator in
-            group.populate(coordinator.stateMachine.describeConsumer(group.groupID), image)
+        scope.describeGroups(
+            request, into: \.groups,
+            isSupported: scope.shard.coordinatorManager.servesConsumerGroups
+        ) { group, coordinator in
+            guard let found = coordinator.stateMachine.describeConsumer(group.groupID) else {
+                return group.setNotFound(asGroupOfType: "consumer", in: coordinator)
+            }
+            group.populate(found, image)
         }
     }
 }
@@ -38,12 +38,7 @@ extension ConsumerGroupDescribeResponse.DescribedGroup: GroupDescription {
         }
     }
 
-    fileprivate mutating func populate(_ found: DescribedConsumerGroup?, _ image: MetadataImage) {
-        guard let found else {
-            errorCode = .groupIdNotFound
-            errorMessage = "Group \(groupID) not found."
-            return
-        }
+    fileprivate mutating func populate(_ found: DescribedConsumerGroup, _ image: MetadataImage) {
         groupState = found.state
         groupEpoch = found.epoch
         assignmentEpoch = found.targetEpoch

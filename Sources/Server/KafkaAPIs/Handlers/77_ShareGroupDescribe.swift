@@ -17,7 +17,10 @@ enum ShareGroupDescribeHandler {
         scope.describeGroups(
             request, into: \.groups, isSupported: scope.shard.context.servesShareGroups
         ) { group, coordinator in
-            group.populate(coordinator.stateMachine.describeShare(group.groupID), image)
+            guard let found = coordinator.stateMachine.describeShare(group.groupID) else {
+                return group.setNotFound(asGroupOfType: "share", in: coordinator)
+            }
+            group.populate(found, image)
         }
     }
 }
@@ -29,12 +32,7 @@ extension ShareGroupDescribeResponse.DescribedGroup: GroupDescription {
         members.flatMap { $0.subscribedTopicNames + $0.assignment.topicPartitions.map(\.topicName) }
     }
 
-    fileprivate mutating func populate(_ found: DescribedShareGroup?, _ image: MetadataImage) {
-        guard let found else {
-            errorCode = groupID.isEmpty ? .invalidGroupId : .groupIdNotFound
-            errorMessage = "Group \(groupID) is not a share group."
-            return
-        }
+    fileprivate mutating func populate(_ found: DescribedShareGroup, _ image: MetadataImage) {
         groupState = found.state
         groupEpoch = found.epoch
         assignmentEpoch = found.targetEpoch

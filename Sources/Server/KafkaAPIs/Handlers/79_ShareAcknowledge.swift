@@ -21,6 +21,10 @@ enum ShareAcknowledgeHandler {
         case .success(let found): member = found
         case .failure(let rejection): return reject(context, rejection.code)
         }
+        // Only a ShareFetch request can open a session.
+        guard request.shareSessionEpoch != ShareSessionCache.firstEpoch else {
+            return reject(context, .invalidShareSessionEpoch)
+        }
         let isLast = request.shareSessionEpoch == ShareSessionCache.lastEpoch
         do throws(ShareSessionError) {
             try shard.context.node.shareSessions.withSessions {

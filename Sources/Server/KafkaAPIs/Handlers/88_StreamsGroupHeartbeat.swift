@@ -17,7 +17,7 @@ enum StreamsGroupHeartbeatHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let wire: StreamsGroupHeartbeatRequest = try scope.request()
         let context = scope.context
-        guard scope.shard.context.servesStreamsGroups else {
+        guard scope.shard.coordinatorManager.servesStreamsGroups else {
             context.respond(response(.error(.unsupportedVersion)))
             return
         }
@@ -31,10 +31,6 @@ enum StreamsGroupHeartbeatHandler {
         scope.shard.coordinatorManager.withGroupCoordinator(request.groupID) { error in
             context.respond(response(.error(error)))
         } _: { coordinator in
-            guard coordinator.stateMachine.settings.streams.isEnabled else {
-                context.respond(response(.error(.unsupportedVersion)))
-                return
-            }
             // Statuses and endpoints name topics of the stored topology, which the request need not contain.
             guard
                 wire.memberEpoch < 0

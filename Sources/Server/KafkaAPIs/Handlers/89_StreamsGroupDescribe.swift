@@ -16,10 +16,13 @@ enum StreamsGroupDescribeHandler {
     static func handle(_ scope: RequestScope) throws(DecodeError) {
         let request: StreamsGroupDescribeRequest = try scope.request()
         scope.describeGroups(
-            request, into: \.groups, isSupported: scope.shard.context.servesStreamsGroups
+            request, into: \.groups, isSupported: scope.shard.coordinatorManager.servesStreamsGroups
         ) { group, coordinator in
-            group.populate(coordinator.stateMachine.describeStreams(group.groupID))
-            if request.includeTopologyDescription, group.errorCode == .none {
+            guard let found = coordinator.stateMachine.describeStreams(group.groupID) else {
+                return group.setNotFound(asGroupOfType: "streams", in: coordinator)
+            }
+            group.populate(found)
+            if request.includeTopologyDescription {
                 group.setTopologyDescription(
                     coordinator.stateMachine.topologyDescription(ofStreams: group.groupID))
             }
@@ -62,12 +65,7 @@ extension StreamsGroupDescribeResponse.DescribedGroup: GroupDescription {
         }
     }
 
-    fileprivate mutating func populate(_ found: DescribedStreamsGroup?) {
-        guard let found else {
-            errorCode = groupID.isEmpty ? .invalidGroupId : .groupIdNotFound
-            errorMessage = "Group \(groupID) is not a streams group."
-            return
-        }
+    fileprivate mutating func populate(_ found: DescribedStreamsGroup) {
         groupState = found.state
         groupEpoch = found.epoch
         assignmentEpoch = found.targetEpoch

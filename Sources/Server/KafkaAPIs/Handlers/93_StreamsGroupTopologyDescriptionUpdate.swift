@@ -21,7 +21,7 @@ enum StreamsTopologyDescriptionHandler {
                 StreamsGroupTopologyDescriptionUpdateResponse(
                     errorCode: error, errorMessage: message))
         }
-        guard scope.shard.context.servesStreamsGroups else {
+        guard scope.shard.coordinatorManager.servesStreamsGroups else {
             return respond(.unsupportedVersion, nil)
         }
         if let message = validationError(in: wire.topologyDescription) {

@@ -110,7 +110,4 @@ extension ShardContext {
 
     /// True if the finalized `share.version` enables dead-letter queues for share groups (KIP-1191).
     public var servesDeadLetterQueues: Bool { image.level(of: FeatureName.shareVersion) >= 2 }
-
-    /// True if the finalized `streams.version` enables streams groups (KIP-1071).
-    public var servesStreamsGroups: Bool { image.level(of: FeatureName.streamsVersion) >= 1 }
 }

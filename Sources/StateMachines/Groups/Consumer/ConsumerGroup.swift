@@ -30,12 +30,14 @@ struct ConsumerGroup: ReconcilingGroup {
     typealias RecordFactory = ConsumerGroupRecordFactory
 
     let id: Identifier
-    var epoch: Int32 = 0
+    /// The group epoch. As in Kafka, a new group has epoch 1 with an empty target assignment, so that a member that
+    /// waits for its first assignment never receives epoch 0, which means that it must join.
+    var epoch: Int32 = 1
     /// The hash of the subscribed topics' metadata at this epoch.
     var metadataHash: Int64 = 0
     var members = PersistentMap<Identifier, ConsumerMember>()
     var staticMembers = PersistentMap<Identifier, Identifier>()
-    var targetEpoch: Int32 = 0
+    var targetEpoch: Int32 = 1
     /// The time at which the target assignment was computed.
     var targetTime: Timestamp?
     var target = PersistentMap<Identifier, PartitionSet>()

@@ -54,11 +54,8 @@ extension GroupDraft where Group: ReconcilingGroup {
     mutating func identifyMember(
         _ id: Identifier, instanceID: Identifier?, isJoining: Bool
     ) throws(GroupRequestError) -> HeartbeatSenderKind<Group.Member> {
+        if let instanceID, !isJoining { try group.checkInstance(instanceID, is: id) }
         if let instanceID, let known = group.staticMembers[instanceID], known != id {
-            guard isJoining else {
-                throw GroupRequestError(
-                    .fencedInstanceId, "The instance id belongs to another member.")
-            }
             guard let old = group.members[known], old.isReplaceable else {
                 throw GroupRequestError(
                     .unreleasedInstanceId, "Static member with instance id \(instanceID) is active."

@@ -3,6 +3,9 @@ public import Model
 /// A ShareGroupHeartbeat request (KIP-932). A member uses it to join, renew its session or leave. The response is a
 /// `ConsumerHeartbeatReply`.
 public struct ShareHeartbeat: Equatable, Sendable {
+    /// The maximum length of a member ID, which is the length of a UUID in its canonical form (KIP-932).
+    public static let memberIDBytesMax = 36
+
     public let groupID: Identifier
     public var memberID: Identifier = ""
     public var epoch: Int32 = 0
@@ -22,6 +25,9 @@ public struct ShareHeartbeat: Equatable, Sendable {
     var validationError: ConsumerHeartbeatReply? {
         func invalid(_ text: String) -> ConsumerHeartbeatReply { .failure(.invalidRequest, text) }
         if memberID.isEmpty { return invalid("MemberId can't be empty.") }
+        if memberID.utf8.count > Self.memberIDBytesMax {
+            return invalid("MemberId can't be longer than \(Self.memberIDBytesMax) bytes.")
+        }
         if groupID.isEmpty { return invalid("GroupId can't be empty.") }
         if rackID?.isEmpty == true { return invalid("RackId can't be empty.") }
         if isJoining, topics?.isEmpty != false {

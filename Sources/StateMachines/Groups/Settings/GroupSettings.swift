@@ -63,7 +63,6 @@ public struct ConsumerGroupSettings: Equatable, Sendable, GroupTimingSettings {
     public var maxSize = Int(Int32.max)
     public var assignors = ["uniform", "range"]
     public var migration = MigrationPolicy.bidirectional
-    public var isEnabled = true
 
     public init() {}
 
@@ -81,7 +80,6 @@ public struct ConsumerGroupSettings: Equatable, Sendable, GroupTimingSettings {
         assignors = settings.list("group.consumer.assignors").map { classes[$0] ?? $0 }
         let policy = settings.text("group.consumer.migration.policy")?.lowercased()
         migration = policy.flatMap(MigrationPolicy.init) ?? .bidirectional
-        isEnabled = settings.list("group.coordinator.rebalance.protocols").contains("consumer")
     }
 }
 
@@ -139,7 +137,6 @@ public struct StreamsGroupSettings: Equatable, Sendable, GroupTimingSettings {
     public var offsetInterval = Duration.seconds(60)
     /// The maximum lag, in records, at which a task's state counts as caught up.
     public var acceptableLag: Int64 = 10_000
-    public var isEnabled = true
 
     public init() {}
 
@@ -155,7 +152,6 @@ public struct StreamsGroupSettings: Equatable, Sendable, GroupTimingSettings {
         tags = settings.list("group.streams.rack.aware.assignment.tags").map(Identifier.init)
         offsetInterval = settings.duration("group.streams.task.offset.interval.ms")
         acceptableLag = Int64(settings.int("group.streams.acceptable.recovery.lag"))
-        isEnabled = settings.list("group.coordinator.rebalance.protocols").contains("streams")
     }
 }
 

@@ -30,7 +30,7 @@ struct DeletedShareGroups: Sendable {
 
     /// Returns the epoch with which a share group is created, before its first epoch bump.
     func initialEpoch(of id: Identifier, at time: Timestamp) -> Int32 {
-        guard let last = recent[id] ?? older[id], last < Self.continuedMax else { return 0 }
+        guard let last = recent[id] ?? older[id], last < Self.continuedMax else { return 1 }
         guard last <= 0 else { return last }
         // The clock yields a value that repeats only after 36 days.
         let seconds = max(time.rawValue / 1000, 0)
