@@ -75,13 +75,13 @@ enum DescribeQuorumHandler {
         _ quorum: QuorumDescription, version: Int16
     ) -> DescribeQuorumResponse {
         let partition = DescribeQuorumResponse.PartitionData(
-            errorMessage: nil, leaderID: quorum.leader.rawValue, leaderEpoch: quorum.term.rawValue,
+            leaderID: quorum.leader.rawValue, leaderEpoch: quorum.term.rawValue,
             highWatermark: quorum.highWatermark.rawValue,
             currentVoters: quorum.voters.map { replica($0, version) },
             observers: quorum.observers.map { replica($0, version) })
         let topic = DescribeQuorumResponse.TopicData(
             topicName: QuorumProtocol.topic, partitions: [partition])
-        var response = DescribeQuorumResponse(errorMessage: nil, topics: [topic])
+        var response = DescribeQuorumResponse(topics: [topic])
         guard version >= 2 else { return response }
         response.nodes = quorum.nodes.voters.map { voter in
             DescribeQuorumResponse.Node(
