@@ -60,7 +60,10 @@ extension PartitionLog {
         if first.baseOffset < logEndOffset { try moveStart(to: first) }
         var (expected, endAfterGap) = (logEndOffset, Offset?.none)
         for header in headers {
-            if header.baseOffset > expected { endAfterGap = header.nextOffset }
+            // Compaction also leaves offset gaps inside a batch.
+            if header.baseOffset > expected || header.recordCount <= header.lastOffsetDelta {
+                endAfterGap = header.nextOffset
+            }
             expected = header.nextOffset
         }
         if let endAfterGap { try permitGap(beforeBatchEndingAt: endAfterGap) }

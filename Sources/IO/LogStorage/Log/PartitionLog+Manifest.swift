@@ -143,6 +143,9 @@ extension PartitionLog {
             }
     }
 
+    /// The end of the last batch that this log has copied from another log with an offset gap before it or inside it.
+    public var copiedGapEnd: Offset { local.manifest.head.gapEnd }
+
     /// True if the log has an offset gap, or has batches that this broker has not verified.
     public var mayHaveOffsetGaps: Bool { segments.contains(where: \.mayHaveGaps) }
 
