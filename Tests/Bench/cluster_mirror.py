@@ -34,6 +34,8 @@ DELAY_SECONDS, RECORD_BYTES, RATE, PARTITIONS = 0.05, 1024, 10_000, 6
 # The source's listener for the link, and the proxy's port, which that listener advertises.
 LINK_PORT, PROXY_PORT = PORT_BASE + 50, PORT_BASE + 51
 LINK = f"127.0.0.1:{PROXY_PORT}"
+# The time limit of each wait. MirrorMaker needs minutes to start on a slow machine.
+WAIT_SECONDS = 900
 
 
 class DelayingProxy(TCPProxy):
@@ -76,13 +78,19 @@ class Benchmark:
     def cpu_per_gigabyte(self, topic, copy, seconds, worker=None):
         """Writes to `topic`, waits until `copy` has all records, and returns the CPU seconds per GB of each process."""
         processes = [self.source.nodes[1].process, self.destination.nodes[1].process, *([worker] if worker else [])]
-        wait_until(
-            f"the topic {copy}", lambda: sum(name == copy for name, _ in self.destination.partitions()) == PARTITIONS
-        )
+
+        def wait(what, condition):
+            def is_done():
+                assert all(process.poll() is None for process in processes), f"A process exited before {what} arrived."
+                return condition()
+
+            wait_until(what, is_done, WAIT_SECONDS)
+
+        wait(f"the topic {copy}", lambda: sum(name == copy for name, _ in self.destination.partitions()) == PARTITIONS)
         end = self.copied(copy) + RATE * seconds
         before = [usage.cpu(process.pid) for process in processes]
         assert self.load(topic, seconds).wait() == 0, "the load failed"
-        wait_until(f"the records of {copy}", lambda: self.copied(copy) >= end)
+        wait(f"the records of {copy}", lambda: self.copied(copy) >= end)
         gigabytes = RATE * seconds * RECORD_BYTES / 1e9
         return [(usage.cpu(process.pid) - start) / gigabytes for process, start in zip(processes, before)]
 
@@ -115,6 +123,8 @@ class Benchmark:
             "A->B.enabled": "true",
             "topics": "copied",
             "replication.factor": 1,
+            # With the default of ten minutes, MirrorMaker would not repeat a first attempt that has timed out.
+            "refresh.topics.interval.seconds": 60,
             "B.plugin.discovery": "service_load",
             **{f"{topic}.replication.factor": 1 for topic in REPLICATED},
         }
