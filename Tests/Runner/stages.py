@@ -28,6 +28,7 @@ SEEDS = (
     "3-6 --registry",
     "1-6 --connect",
     "1-3 --backup",
+    "1 --mirror",
     "1-2 --tiered",
     "1-15 --tiered-targeted",
 )

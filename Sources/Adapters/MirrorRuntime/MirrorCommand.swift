@@ -56,11 +56,10 @@ final class MirrorCommand {
                         isDeletion: true)
                 }
             case .start: try start()
-            case .switchOver where !command.areProducersStopped: try checkFence()
+            case .switchOver: try startSwitch()
             case .pause: changePhases(by: .pause)
             case .resume: changePhases(by: .resume)
             case .stop: changePhases(by: .stop)
-            case .switchOver: changePhases(by: .switchOver)
             case .verifySwitch: try verifySwitch()
             case nil: throw MirrorError("The action \(command.actionCode) is not supported.")
             }
@@ -236,7 +235,10 @@ final class MirrorCommand {
                 )
             }
             client.unreadableTopics(among: names, in: topology) { [self] unreadable in
-                if let topic = unreadable.first {
+                if let error = unreadable.error {
+                    return reject(MirrorError("The source is unavailable. \(error)"))
+                }
+                if let topic = unreadable.value?.first {
                     return reject(
                         MirrorError(
                             "The source denies READ on topic \(topic). Grant that permission."))
@@ -288,12 +290,14 @@ final class MirrorCommand {
 
     /// Starts a switch. If the source does not permit making its topics read-only, the switch instead waits for the
     /// producers to stop, and the command returns a warning.
-    private func checkFence() throws(MirrorError) {
+    private func startSwitch() throws(MirrorError) {
         let planner = try planner()
         let names = try planner.topics(selectedBy: command).filter { !$0.state.phase.isDetached }
             .map(\.name)
         guard !names.isEmpty else { return changePhases(by: .switchOver) }
-        try connect(planner.mirror.definition) { [self] client, _ in
+        try connect(planner.mirror.definition) { [self] (client, topology) throws(MirrorError) in
+            try planner.checkSwitch(command, sourceTopics: topology.partitions.keys.map(\.topic))
+            guard !command.areProducersStopped else { return changePhases(by: .switchOver) }
             client.fence(names, validateOnly: true) { [self] error in
                 if case .rejected(let code, let message)? = error, code.retryPolicy == .fail {
                     result.warnings.append(
@@ -313,40 +317,52 @@ final class MirrorCommand {
         }
     }
 
-    /// Rejects the command if a source topic has received records after its switch.
+    /// Rejects the command if a selected topic has not been switched, or has received records after its switch.
     private func verifySwitch() throws(MirrorError) {
         let planner = try planner()
-        let topics = try planner.topics(selectedBy: command).filter { $0.state.phase == .stopped }
-        // A source topic that was read-only at the last cut has no later records.
-        let unfenced = topics.filter { $0.state.areProducersStopped || !$0.state.wasSwitched }
-        guard !unfenced.isEmpty else { return finish() }
+        let topics = try planner.topics(selectedBy: command)
+        if let late = topics.first(where: { !$0.state.phase.isDetached }) {
+            throw MirrorError(
+                "The source has created topic \(late.name) during the switch. Repeat the command to switch "
+                    + "that topic too.")
+        }
         try connect(planner.mirror.definition) { [self] client, topology in
-            let expected = unfenced.flatMap { topic in
-                topic.state.partitions.enumerated().map {
-                    (TopicPartition(topic.name, Int32($0)), $1.endOffset)
+            client.configs(of: topics.map(\.name), keys: SourceTopicConfigs.fence.keys.sorted()) {
+                [self] found in
+                // A source topic that is still read-only has only transaction markers after the last cut.
+                let writable = topics.filter {
+                    $0.state.areProducersStopped || !$0.state.wasSwitched
+                        || found.value?.configs[$0.name]?.isFenced != true
                 }
+                writable.isEmpty ? finish() : compareEnds(of: writable, with: client, in: topology)
             }
-            client.offsets(.latest, of: expected.map(\.0), in: topology, replicaID: .max) {
-                [self] ends in
-                if let failure = ends.failure {
-                    return reject(
-                        MirrorError(
-                            "The topics are writable, but the source cannot be checked. \(failure)")
-                    )
-                }
-                if let (partition, end) = expected.first(where: {
-                    ends.values[$0.0]?.rawValue != $0.1
-                }) {
-                    return reject(
-                        MirrorError(
-                            "The topics are writable, but the source has records from offset \(end) on in \(partition) "
-                                + "that this cluster lacks. Stop the source's producers, and copy these records."
-                        ))
-                }
-                result.warnings.append(
-                    "The source's topics are still writable. Do not start their producers there.")
-                finish()
+        }
+    }
+
+    private func compareEnds(
+        of topics: [MirroredTopic], with client: SourceCluster, in topology: ClusterTopology
+    ) {
+        let expected = topics.flatMap { topic in
+            zip(topic.partitionNames, topic.state.partitions).map { ($0, $1.endOffset) }
+        }
+        client.offsets(.latest, of: expected.map(\.0), in: topology, replicaID: .max) {
+            [self] ends in
+            if let failure = ends.failure {
+                return reject(
+                    MirrorError(
+                        "The topics are writable, but the source cannot be checked. \(failure)"))
             }
+            if let (partition, end) = expected.first(where: { ends.values[$0.0]?.rawValue != $0.1 })
+            {
+                return reject(
+                    MirrorError(
+                        "The topics are writable, but the source has records from offset \(end) on in \(partition) "
+                            + "that this cluster lacks. Stop the source's producers, and copy these records."
+                    ))
+            }
+            result.warnings.append(
+                "The source's topics are still writable. Do not start their producers there.")
+            finish()
         }
     }
 

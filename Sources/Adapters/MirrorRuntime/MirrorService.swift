@@ -130,5 +130,9 @@ final class MirrorService: ClusterMirrorService {
         return coordinator.observe(with: report)
     }
 
+    func copiesOffsets(of group: Identifier, inMirror name: Identifier) -> Bool {
+        workers[name]?.source.value?.settings.selects(group: group) == true
+    }
+
     func close() { for name in workers.keys.sorted() { removeWorker(of: name) } }
 }

@@ -8,8 +8,8 @@ public import Model
 ///                                       switching ─► stopping ─► stopped
 ///
 /// A new topic starts in `mirroring`, an existing empty topic in `logTruncation`, and a failback in `logAlignment`. A
-/// topic that is being aligned or copied can enter `failed`, and returns when it is resumed. Every phase before
-/// `stopping` can change to `stopping`.
+/// topic that is being aligned or copied can enter `failed`, and returns when it is resumed. A failed topic can also be
+/// paused. Every phase before `stopping` can change to `stopping`.
 public enum MirrorPhase: Int8, CaseIterable, Sendable {
     /// The leaders search for the end of the records that they share with the source. No record is removed yet.
     case logAlignment = 1
@@ -110,6 +110,21 @@ extension MirroredTopicState.PartitionCut {
 
     /// True if a failback has not found the shared records yet, so that the log still has only its own records.
     public var keepsOwnRecords: Bool { endOffset == Self.unlimited }
+}
+
+extension ClusterMirrorChange.Acl {
+    /// The ACL, or nil if this version of Martlet does not know one of its codes.
+    public var binding: AclBinding? {
+        AclBinding(
+            kind: resourceType, name: resourceName, pattern: patternType, principal: principal,
+            host: host, operation: operation, permission: permissionType)
+    }
+
+    /// A description with the numeric codes, for an ACL that has no `binding`.
+    public var codes: String {
+        "the ACL of \(principal) on \(resourceName) (pattern type \(patternType), operation "
+            + "\(operation), permission \(permissionType))"
+    }
 }
 
 extension ClusterMirrorResult {

@@ -19,8 +19,15 @@ extension MirrorManager {
     package func submit(
         _ change: ClusterMirrorChange, completion: @escaping (ClusterMirrorChangeResult) -> Void
     ) {
+        guard let controlPlane = context.controlPlane else {
+            return completion(
+                ClusterMirrorChangeResult(
+                    code: ErrorCode.notController.rawValue,
+                    message: "This broker is starting or stopping, and cannot reach the controller."
+                ))
+        }
         let (field, bound) = (change.field(), LoopBound(completion, on: context.loop))
-        context.controlPlane?.run { controlPlane in
+        controlPlane.run { controlPlane in
             controlPlane.sendExtension(field) { fields in
                 let result = Self.result(of: fields)
                 bound.post { $0(result) }

@@ -20,6 +20,8 @@ package protocol ClusterMirrorService: AnyObject {
     func complete(_ report: inout ClusterMirrorReport, for query: ClusterMirrorQuery)
     /// Returns the progress of a mirror, or nil if this shard does not coordinate the mirror.
     func progress(ofMirror name: Identifier) -> MirrorObservation.Progress?
+    /// Returns true if the settings of a mirror select a group, so that the group's offsets follow the source.
+    func copiesOffsets(of group: Identifier, inMirror name: Identifier) -> Bool
     func close()
 }
 
@@ -162,9 +164,9 @@ package final class MirrorManager {
                 if state.phase == .stopping { partition.appendFailoverMarkers() }
             }
         }
-        offsetWriter.write(topics)
         (topics.isEmpty && context.image.clusterMirrorNames.isEmpty ? service : startService())?
             .stateChanged()
+        offsetWriter.write(topics, service: service)
         if !topics.isEmpty { schedulePass(after: isBusy ? Self.busyInterval : Self.idleInterval) }
     }
 }

@@ -49,7 +49,9 @@ final class MirroredOffsetWriter {
     }
 
     /// Starts a pass for each topic whose offsets may differ from the committed offsets.
-    func write(_ topics: [(id: TopicID, state: MirroredTopicState)]) {
+    func write(
+        _ topics: [(id: TopicID, state: MirroredTopicState)], service: (any ClusterMirrorService)?
+    ) {
         var epochs: [PartitionKey: LeaderEpoch] = [:]
         for (key, coordinator) in coordinatorManager.groupCoordinators
         where coordinator.rejection == nil {
@@ -65,6 +67,11 @@ final class MirroredOffsetWriter {
             for group in groups { write(group, of: topic, state, in: pass) }
             if state.phase == .stopping || state.phase == .logTruncation {
                 lowerOffsetsBeyondCut(of: topic, state, in: pass)
+            }
+            if state.phase == .stopping, state.hasCut, state.failbackTimeMs >= 0 {
+                rewindDivergentOffsets(of: topic, state, except: groups, in: pass) { group in
+                    service?.copiesOffsets(of: group, inMirror: state.mirrorName) == true
+                }
             }
             pass.pendingCount -= 1
         }
@@ -112,26 +119,60 @@ final class MirroredOffsetWriter {
     private func lowerOffsetsBeyondCut(
         of topic: TopicImage, _ state: MirroredTopicState, in pass: Pass
     ) {
+        // The truncation of a failback must not make an offset of the divergent history look like a new commit.
+        let isDivergent = state.phase == .logTruncation && state.failbackTimeMs >= 0
+        let time = isDivergent ? Timestamp(state.failbackTimeMs) : nil
+        moveOffsets(of: topic, state, time: time, in: pass) { _, index, current in
+            let end = state.partitions[Int(index)].endOffset
+            return current.offset.rawValue > end ? end : nil
+        }
+    }
+
+    /// Moves the offsets that precede a failback, and that the source does not have, back to the log start offset. Such
+    /// a group made its first commit after the failover's cut, so the failback has set the group's output aside.
+    private func rewindDivergentOffsets(
+        of topic: TopicImage, _ state: MirroredTopicState,
+        except groups: [MirroredGroupOffsets.Group], in pass: Pass, isCopied: (Identifier) -> Bool
+    ) {
+        let copied = Dictionary(groups.map { ($0.groupID, Set($0.partitions.map(\.index))) }) { $1 }
+        moveOffsets(of: topic, state, time: nil, in: pass) { group, index, current in
+            guard current.commitTime.rawValue <= state.failbackTimeMs,
+                copied[group]?.contains(index) != true, isCopied(group)
+            else { return nil }
+            return state.partitions[Int(index)].logStartOffset
+        }
+    }
+
+    /// Replaces each committed offset of a topic for which `target` returns a new offset.
+    ///
+    /// - Parameter time: The commit time of the new offsets, or nil for the current time.
+    private func moveOffsets(
+        of topic: TopicImage, _ state: MirroredTopicState, time: Timestamp?, in pass: Pass,
+        target: (_ group: Identifier, _ partition: Int32, CommittedOffset) -> Int64?
+    ) {
         for coordinator in coordinatorManager.coordinatorsInOrder where coordinator.rejection == nil
         {
             for group in coordinator.stateMachine.groups(withOffsetsIn: topic.name) {
                 var request = OffsetCommit(group, MemberIdentity(""))
-                for (index, cut) in state.partitions.enumerated() {
+                for index in 0..<Int32(state.partitions.count) {
                     let current = coordinator.stateMachine.offset(
-                        of: group, topic.name, topic.id, Int32(index))
-                    guard let current, current.offset.rawValue > cut.endOffset else { continue }
+                        of: group, topic.name, topic.id, index)
+                    guard let current, let offset = target(group, index, current) else { continue }
                     var entry = OffsetCommitEntry(
-                        topic: topic.name, topicID: topic.id, partition: Int32(index))
-                    (entry.offset, entry.metadata) = (Offset(cut.endOffset), current.metadata)
+                        topic: topic.name, topicID: topic.id, partition: index)
+                    (entry.offset, entry.metadata) = (Offset(offset), current.metadata)
                     request.entries.append(entry)
                 }
-                if !request.entries.isEmpty { commit(request, with: coordinator, in: pass) }
+                guard !request.entries.isEmpty else { continue }
+                commit(request, with: coordinator, time: time, in: pass)
             }
         }
     }
 
-    private func commit(_ request: OffsetCommit, with coordinator: GroupCoordinator, in pass: Pass)
-    {
+    private func commit(
+        _ request: OffsetCommit, with coordinator: GroupCoordinator,
+        time commitTime: Timestamp? = nil, in pass: Pass
+    ) {
         pass.pendingCount += 1
         coordinator.handle(
             request.groupID,
@@ -140,7 +181,7 @@ final class MirroredOffsetWriter {
                 if case .error = reply { pass.isSuccessful = false }
             }
         ) { stateMachine, ticket, now, time in
-            stateMachine.commitMirroredOffsets(request, ticket, now: now, time: time)
+            stateMachine.commitMirroredOffsets(request, ticket, now: now, time: commitTime ?? time)
         }
     }
 }

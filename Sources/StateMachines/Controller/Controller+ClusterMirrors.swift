@@ -180,12 +180,14 @@ extension Controller {
         ofMirror name: Identifier, with acls: [ClusterMirrorChange.Acl],
         in draft: inout MetadataDraft
     ) throws(ControllerError) {
-        let wanted = acls.compactMap {
-            AclBinding(
-                kind: $0.resourceType, name: $0.resourceName, pattern: $0.patternType,
-                principal: $0.principal, host: $0.host, operation: $0.operation,
-                permission: $0.permissionType)
+        if let unknown = acls.first(where: { $0.binding == nil }) {
+            throw ControllerError(
+                .invalidRequest,
+                "The source's ACLs are not copied, because \(unknown.codes) has an unknown code. "
+                    + "Without that ACL, the other ACLs could grant more than in the source. Remove that "
+                    + "ACL, or set mirror.acl.enable=false.")
         }
+        let wanted = acls.compactMap(\.binding)
         let (wantedSet, ownIDs) = (Set(wanted), Set(image.mirroredAclIDs(ofMirror: name)))
         var keptIDs: [UUID] = []
         image.forEachAcl { id, rule in
@@ -230,10 +232,10 @@ extension MetadataDraft {
         }
     }
 
-    /// Moves the next producer ID to `failoverProducerIDMargin` above `highest`, unless the next ID already exceeds
-    /// `highest`.
+    /// Raises the next producer ID to at least `failoverProducerIDMargin` above `highest`.
     fileprivate mutating func reserveProducerIDs(upTo highest: Int64) {
-        guard highest >= image.nextProducerID.rawValue, highest < .max / 2,
+        guard (0..<Int64.max / 2).contains(highest),
+            highest + Controller.failoverProducerIDMargin > image.nextProducerID.rawValue,
             let broker = image.allBrokers.first
         else { return }
         let record = ProducerIdsRecord(

@@ -28,7 +28,7 @@ struct MirrorFailoverTests {
     }
 
     /// Returns a fixture whose topic `orders` has begun a failback, and the source's proof of the shared records.
-    private func failingBack() throws -> (MirrorFixture, SourceTopicConfigs) {
+    private func failingBack(sharedEnd: Int64 = 40) throws -> (MirrorFixture, SourceTopicConfigs) {
         var fixture = try MirrorFixture()
         let topics = ["orders", TopicSelection.offsetsTopic].map {
             NewTopic(name: $0, partitions: 1)
@@ -39,7 +39,7 @@ struct MirrorFailoverTests {
         origin.mirrorState = MirroredTopicState(
             phaseCode: MirrorPhase.stopped.rawValue, sourceClusterID: "destination",
             sourceTopicID: fixture.image.topicID(named: "orders")?.uuid ?? .zero,
-            failoverEpoch: 1_100, partitions: [.init(endOffset: 40)])
+            failoverEpoch: 1_100, partitions: [.init(endOffset: sharedEnd)])
         try fixture.start(origin, existingEnd: 50)
         return (fixture, origin)
     }
@@ -80,6 +80,42 @@ struct MirrorFailoverTests {
         #expect(warnings.first?.contains("omits topic backlog") == true)
         #expect(!planner.describe(fixture.progress(.init()), localTime: 1).isExactlyOnce)
         #expect(try planner.warnings(of: .stop, for: [fixture.topic()]).isEmpty)
+    }
+
+    @Test func `a topic that is copied again joins no cut early, and its failover is incomplete`()
+        throws
+    {
+        var fixture = try withCut()
+        try fixture.submit(
+            fixture.planner().discover(
+                candidate("recopied"), isNew: false, defaultReplicationFactor: 1, now: 5))
+        try fixture.submit(fixture.cut(at: 20, time: 9))
+        let planner = try fixture.planner()
+        try fixture.submit(planner.change(planner.mirror.topics, by: .stop, for: .init()))
+        let state = try fixture.planner().mirror.topics[1].state
+        #expect(state.failure.contains("had not caught up") && state.cutTimeMs < 0)
+    }
+
+    @Test func `a failback from a topic that has failed over in its first copy is rejected`() throws
+    {
+        #expect(throws: MirrorError.self) { try failingBack(sharedEnd: 0) }
+    }
+
+    @Test func `a switch is rejected if it would leave a selected source topic behind`() throws {
+        var fixture = try withCut()
+        let all = ClusterMirrorCommand(topics: [".*"], excludedTopics: ["secret.*"])
+        try fixture.submit(
+            fixture.planner().start(
+                [], for: all, progress: fixture.progress(.init()), defaultReplicationFactor: 1,
+                now: 0))
+        let planner = try fixture.planner()
+        try planner.checkSwitch(all, sourceTopics: ["orders", "secret1"])
+        #expect(throws: MirrorError.self) { try planner.checkSwitch(all, sourceTopics: ["new"]) }
+        // An exclusion also applies to later commands, unless they repeat its pattern.
+        let started = try [".*", "secret.*"].map {
+            try planner.topics(toStartFor: .init(topics: [$0]), among: ["secret1"]).count
+        }
+        #expect(started == [0, 1])
     }
 
     @Test func `the schemas start with the first topic and fail over with the last topic`() throws {

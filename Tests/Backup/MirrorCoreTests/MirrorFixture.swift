@@ -124,6 +124,20 @@ struct MirrorFixture {
             planner().change([topic()], by: action, for: ClusterMirrorCommand(topics: ["orders"])))
     }
 
+    /// Returns the cut through a partition `orders-0` that is idle, and whose leader sends `report`.
+    static func cut(through report: ClusterMirrorReport.Partition, logStart: Offset = .zero)
+        -> CutAttempt.Cut?
+    {
+        let (partition, progress) = (TopicPartition("orders", 0), CutAttempt.Progress(report))
+        var attempt = CutAttempt([partition: progress])
+        attempt.logStarts = [partition: logStart]
+        attempt.receive(sweep: [partition: progress.committedEnd])
+        attempt.receive(settled: [])
+        attempt.receive(sweep: [partition: progress.committedEnd])
+        guard case .found(let cut) = attempt.search([partition: progress]) else { return nil }
+        return cut
+    }
+
     /// Returns the change that stores a cut of `orders-0` at `end`.
     func cut(
         at end: Int64, logStart: Offset = .zero, groups: [Identifier: Offset] = [:],
@@ -133,15 +147,9 @@ struct MirrorFixture {
         throws -> ClusterMirrorChange?
     {
         let partition = TopicPartition("orders", 0)
-        let progress = CutAttempt.Progress(
-            ClusterMirrorReport.Partition(
-                logEndOffset: end, highWatermark: end, generation: 1, maxProducerID: maxProducerID))
-        var attempt = CutAttempt([partition: progress])
-        attempt.logStarts = [partition: logStart]
-        attempt.receive(sweep: [partition: Offset(end)])
-        attempt.receive(settled: [])
-        attempt.receive(sweep: [partition: Offset(end)])
-        guard case .found(let cut) = attempt.search([partition: progress]) else { return nil }
+        let report = ClusterMirrorReport.Partition(
+            logEndOffset: end, highWatermark: end, generation: 1, maxProducerID: maxProducerID)
+        guard let cut = Self.cut(through: report, logStart: logStart) else { return nil }
         let offsets = Dictionary(
             uniqueKeysWithValues: groups.map {
                 (GroupPartition($0.key, partition), GroupOffset($0.value, metadata: ""))

@@ -204,6 +204,24 @@ struct MirrorPlannerTests {
         #expect(principals == [["User:ann", "User:own"], ["User:own"]])
     }
 
+    @Test func `an unknown ALLOW rule is omitted, and an unknown DENY rule stops all ACLs`() throws
+    {
+        var fixture = try started()
+        let known = ClusterMirrorChange.Acl(
+            resourceType: AclResourceType.topic.rawValue, resourceName: "orders",
+            patternType: PatternType.literal.rawValue, principal: "User:ann", host: "*",
+            operation: AclOperation.read.rawValue, permissionType: AclPermissionType.allow.rawValue)
+        var (allow, deny) = (known, known)
+        allow.operation = 99
+        (deny.resourceName, deny.patternType) = ("ord*", 99)
+        deny.permissionType = AclPermissionType.deny.rawValue
+        let planner = try fixture.planner()
+        let rejected = planner.follow(acls: planner.relevantAcls(among: [known, deny]))
+        #expect(failure { try fixture.submit(rejected) }.contains("unknown code"))
+        try fixture.submit(planner.follow(acls: [known, allow]))
+        #expect(fixture.image.mirroredAclIDs(ofMirror: "dr").count == 1)
+    }
+
     @Test
     func
         `the controller rejects malformed offsets, new partitions, and the deletion of an active mirror`()

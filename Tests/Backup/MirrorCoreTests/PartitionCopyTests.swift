@@ -42,12 +42,13 @@ struct PartitionCopyTests {
     @discardableResult
     private func feed(
         _ copy: inout PartitionCopy, _ batches: SharedBytes..., end: Offset, at time: Timestamp = 1,
-        rules: PartitionCopy.GapRules = strict
+        stable: Offset = .none, rules: PartitionCopy.GapRules = strict
     ) throws -> [RecordBatchHeader] {
+        var response = PartitionCopy.Response(
+            SharedBytes(batches.flatMap(\.array)), highWatermark: end, time: time)
+        response.lastStableOffset = stable
         let append = try copy.receive(
-            SharedBytes(batches.flatMap(\.array)), highWatermark: end,
-            of: copy.nextFetch(leaderEpoch: 3),
-            rules: rules, now: time)
+            response, of: copy.nextFetch(leaderEpoch: 3), rules: rules, now: time)
         var sequence = RecordBatchSequence(SharedBytes(append.batches.flatMap(\.array)))
         var headers: [RecordBatchHeader] = []
         while let next = try sequence.next() { headers.append(next.header) }
@@ -97,9 +98,13 @@ struct PartitionCopyTests {
         #expect(appended.count == 1 && copy.failure == nil && copy.warning == nil)
     }
 
-    @Test func `records that the source deleted before they were copied fail the copy`() throws {
-        var copy = try copy(after: batch(at: 4))
-        skip(&copy, to: 9)
+    @Test(arguments: [false, true])
+    func `records that the source deleted before they were copied fail the copy`(isLogEmpty: Bool)
+        throws
+    {
+        var (copy, rules) = (try copy(after: batch(at: 4)), Self.strict)
+        rules.isLogEmpty = isLogEmpty
+        skip(&copy, to: 9, rules: rules)
         #expect(copy.failure == "The source deleted the offsets 5 to 8 before they were copied.")
     }
 
@@ -129,13 +134,31 @@ struct PartitionCopyTests {
         #expect(copy.failure == nil && copy.runs.isEmpty)
     }
 
-    @Test(arguments: [(Int64(9_999), false), (10_000, true)])
-    func `a compacted gap fails the copy only after a lag of the tombstone retention`(
-        lag: Int64, fails: Bool
+    @Test(arguments: [
+        (Int64(1_999), Int64(10_000), false), (2_000, 10_000, true), (100, 100, true),
+    ])
+    func `a compacted gap after a long lag joins no cut until its check has passed`(
+        lag: Int64, retention: Int64, needsCheck: Bool
     ) throws {
-        var copy = try copy(after: batch(at: 4))
-        let appended = try feed(&copy, batch(at: 4), batch(at: 8), end: 9, at: Timestamp(lag))
-        #expect((copy.failure != nil) == fails && appended.isEmpty == fails)
+        var (copy, rules) = (try copy(after: batch(at: 4)), Self.strict)
+        rules.tombstoneRetention = .milliseconds(retention)
+        try feed(&copy, batch(at: 4), batch(at: 8), end: 9, at: Timestamp(lag), rules: rules)
+        #expect((copy.generation == nil) == needsCheck)
+        try copy.check?.compare([], with: [], upTo: 9, highWatermark: 9)
+        copy.concludeCheck()
+        #expect(copy.generation != nil)
+    }
+
+    @Test(arguments: [(Offset(4), false), (9, true)])
+    func `a transaction that the source has ended inside a compacted gap fails the copy`(
+        stable: Offset, fails: Bool
+    ) throws {
+        let (last, open) = (
+            try batch(at: 4, producer: 7), TransactionRun(of: 7, epoch: 0, offsets: 4..<5)
+        )
+        var copy = try copy(after: last, open: [open])
+        try feed(&copy, last, batch(at: 8), end: 9, at: 5_000, stable: stable)
+        #expect((copy.failure != nil) == fails)
     }
 
     @Test func `a compacted gap invalidates the current attempt to find a cut`() throws {

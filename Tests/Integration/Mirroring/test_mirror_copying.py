@@ -137,7 +137,7 @@ class Copying(MirrorTestCase):
 
         self.until("the compaction", is_tombstone_removed)
         mirror.tool("--resume", "--topics", "lost-.*", check=False)
-        for topic, cause in zip(topics, ("before they were copied", "created again", "may lack tombstones")):
+        for topic, cause in zip(topics, ("before they were copied", "created again", "removed the tombstone")):
             self.assertIn(cause, self.wait_for_failure(mirror, topic))
             self.assertEqual(read(self.destination, topic), [(0, b"key", b"kept")])
 

@@ -58,7 +58,7 @@ final class CutSearch {
     func run(from progress: MirrorProgress, then: @escaping (Result<Outcome, BackupError>) -> Void)
     {
         completion = then
-        reader?.beginAttempt()
+        if let partition = reader?.beginAttempt() { return fail(partition, progress) }
         guard let initial = collect(progress) else { return }
         attempt = CutAttempt(initial)
         if let partition = attempt.unverifiedPartition { return fail(partition, progress) }
@@ -80,8 +80,7 @@ final class CutSearch {
     private func collect(_ progress: MirrorProgress) -> [TopicPartition: CutAttempt.Progress]? {
         var all = reader?.progress ?? [:]
         for topic in topics {
-            for index in topic.state.partitions.indices {
-                let partition = TopicPartition(topic.name, Int32(index))
+            for (index, partition) in topic.partitionNames.enumerated() {
                 guard let report = progress[topic.id, index] else {
                     fail("Partition \(partition) has no leader in this cluster that responds.")
                     return nil

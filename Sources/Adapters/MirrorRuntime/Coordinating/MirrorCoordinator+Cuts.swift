@@ -15,11 +15,8 @@ extension MirrorCoordinator {
     private static let joinTimeout = Duration.seconds(5)
     /// A topic whose partitions lag by less than this time has caught up.
     private static let caughtUpLagMs: Int64 = 2_000
-    /// The time for which a source topic must have been read-only before the last cut begins. A Kafka broker returns a
-    /// new config shortly before its logs apply that config.
-    private static let fenceSettlingTime = Duration.seconds(1)
-    /// The time for which a source topic that is not read-only must have received no record before the last cut.
-    private static let quietTime = Duration.seconds(5)
+    /// The time without a cut after which the log start offsets move on their own, and the interval of these moves.
+    private static let logStartInterval = Duration.seconds(5)
 
     /// Searches for a cut and stores it. `then` receives the cause if no cut was stored.
     func takeCut(
@@ -28,15 +25,7 @@ extension MirrorCoordinator {
     ) {
         let copying = planner.mirror.topics.filter(\.state.phase.isCopying)
         guard !copying.isEmpty else { return then(nil) }
-        let switching = copying.filter { $0.state.phase == .switching }
-        fence(switching, in: topology) { [self] in
-            let isFenced =
-                !switching.isEmpty
-                && switching.allSatisfy { topic in
-                    let time =
-                        topic.state.areProducersStopped ? Self.quietTime : Self.fenceSettlingTime
-                    return fencedSince[topic.id].map { loop.now - $0 >= time } ?? false
-                }
+        prepareSwitch(of: copying.filter { $0.state.phase == .switching }, in: topology) { [self] in
             manager.queryProgress(ClusterMirrorQuery(mirrorName: name, beginsAttempt: true)) {
                 [self] progress in
                 let topics = participants(among: copying, progress)
@@ -49,15 +38,74 @@ extension MirrorCoordinator {
                     return then(
                         BackupError("Topic \(topic.name) has other partitions than in the source."))
                 }
-                CutSearch(of: topics, planner, in: topology, clients: (source, reader, manager))
-                    .run(from: progress) {
-                        [self] result in
-                        guard let outcome = result.value else { return then(result.error) }
-                        isLastCut(outcome.cut, of: isFenced ? switching : [], in: topology) {
-                            [self] in
-                            store(outcome, of: topics, planner, finishesSwitch: $0, then: then)
-                        }
+                search(topics, in: topology, planner, from: progress) { [self] error in
+                    guard error != nil else {
+                        logStartTime = nil
+                        return then(nil)
                     }
+                    advanceLogStarts(of: topics, in: topology, planner, progress) { then(error) }
+                }
+            }
+        }
+    }
+
+    private func search(
+        _ topics: [MirroredTopic], in topology: ClusterTopology, _ planner: MirrorPlanner,
+        from progress: MirrorProgress, then: @escaping (BackupError?) -> Void
+    ) {
+        if let obstacle = planner.obstacle(toCutOf: topics) { return then(BackupError(obstacle)) }
+        let search = CutSearch(
+            of: topics, planner, in: topology, clients: (source, reader, manager))
+        search.run(from: progress) { [self] result in
+            guard let outcome = result.value else { return then(result.error) }
+            checkOmitted(planner.topics(omittedFrom: topics), in: topology, planner) { [self] in
+                $0 == nil ? store(outcome, of: topics, planner, then: then) : then($0)
+            }
+        }
+    }
+
+    /// Checks that no transactional producer has written to the topics that a cut omits. The copies cannot know about
+    /// the batches that they have not read, so this method queries the source after the cut's last sweep.
+    private func checkOmitted(
+        _ topics: [MirroredTopic], in topology: ClusterTopology, _ planner: MirrorPlanner,
+        then: @escaping (BackupError?) -> Void
+    ) {
+        guard !topics.isEmpty else { return then(nil) }
+        let names = Set(topics.map(\.name))
+        let partitions = topology.partitions.keys.filter { names.contains($0.topic) }.sorted()
+        source.findTransactions(in: partitions, of: topology) { [self] results in
+            let found = Set(results.values.filter(\.value).map(\.key.topic))
+            guard let first = found.min() else { return then(results.failure) }
+            submit(planner.recordTransactions(in: topics.filter { found.contains($0.name) })) {
+                then(BackupError($0.error?.description ?? "Topic \(first) has transactions."))
+            }
+        }
+    }
+
+    /// Lets the log start offsets follow the source while no cut can be taken, for example because a disk is full. A
+    /// failure is not reported, because the failure of the cut is, and because a later round tries again.
+    private func advanceLogStarts(
+        of all: [MirroredTopic], in topology: ClusterTopology, _ planner: MirrorPlanner,
+        _ progress: MirrorProgress, then: @escaping () -> Void
+    ) {
+        let isDue = logStartTime.map { loop.now >= $0 }
+        if isDue != false { logStartTime = loop.now + Self.logStartInterval }
+        guard isDue == true else { return then() }
+        let topics = all.filter(\.state.hasCut)
+        source.offsets(.earliest, of: topics.flatMap(\.partitionNames), in: topology) {
+            [self] starts in
+            let hasMoved = topics.contains { topic in
+                zip(topic.partitionNames, topic.state.partitions).contains {
+                    min(starts.values[$0]?.rawValue ?? 0, $1.stableOffset) > $1.logStartOffset
+                }
+            }
+            guard hasMoved else { return then() }
+            source.groupOffsets(in: topology) { [self] result in
+                guard let offsets = result.value,
+                    let change = planner.advanceLogStarts(
+                        of: topics, to: starts.values, offsets: offsets, progress: progress)
+                else { return then() }
+                submit(change) { _ in then() }
             }
         }
     }
@@ -71,9 +119,10 @@ extension MirrorCoordinator {
         }
         joiningSince = Dictionary(joining) { first, _ in first }
         let ready = copying.filter { topic in
-            guard let since = joiningSince[topic.id], loop.now - since >= Self.joinTimeout else {
-                return true
-            }
+            // No cut may omit a resumed topic that has transactions.
+            guard let since = joiningSince[topic.id], loop.now - since >= Self.joinTimeout,
+                !topic.state.hasTransactions
+            else { return true }
             let reports = progress.all(of: topic.id, count: topic.state.partitions.count)
             return reports?.allSatisfy { $0.generation >= 0 && $0.lagMs < Self.caughtUpLagMs }
                 == true
@@ -83,13 +132,15 @@ extension MirrorCoordinator {
 
     private func store(
         _ outcome: CutSearch.Outcome, of topics: [MirroredTopic], _ planner: MirrorPlanner,
-        finishesSwitch: Bool,
         then: @escaping (BackupError?) -> Void
     ) {
+        let switching = planner.mirror.topics.filter { $0.state.phase == .switching }
+        let obstacle = switchProgress.obstacle(to: outcome.cut, of: switching, now: loop.now)
+        switchProblem = obstacle
         guard
             var change = planner.store(
                 outcome.cut, of: topics, offsets: outcome.offsets, time: outcome.time,
-                finishesSwitch: finishesSwitch)
+                finishesSwitch: obstacle == nil)
         else {
             return then(BackupError("The source's high watermarks are below the previous cut."))
         }
@@ -103,41 +154,43 @@ extension MirrorCoordinator {
 
     // MARK: Switches
 
-    /// Makes the source's topics read-only, and records in `fencedSince` when all source brokers first reported the
-    /// read-only configs. For a topic whose producers are stopped instead, the method records when its cut last moved.
-    private func fence(
-        _ topics: [MirroredTopic], in topology: ClusterTopology, then: @escaping () -> Void
+    /// Makes the source's topics read-only, and reads their log end offsets once they have been quiet for long enough.
+    private func prepareSwitch(
+        of topics: [MirroredTopic], in topology: ClusterTopology, then: @escaping () -> Void
     ) {
-        for topic in topics where topic.state.areProducersStopped {
-            let ends = topic.state.partitions.map(\.endOffset)
-            if quietEnds.updateValue(ends, forKey: topic.id) != ends {
-                fencedSince[topic.id] = loop.now
+        guard !topics.isEmpty else { return then() }
+        fence(topics.filter { !$0.state.areProducersStopped }.map(\.name), in: topology) {
+            [self] isFenced, problem in
+            switchProgress.receive(isFenced: isFenced, now: loop.now)
+            fenceProblem = problem
+            guard switchProgress.isQuiet(topics, now: loop.now) else { return then() }
+            let partitions = topics.flatMap(\.partitionNames)
+            source.offsets(.latest, of: partitions, in: topology, replicaID: .max) { [self] ends in
+                switchProgress.receive(logEnds: ends.values)
+                fenceProblem = ends.failure?.description
+                then()
             }
-            switchProblem =
-                "The switch waits until topic \(topic.name) receives no more records. Stop its producers."
         }
-        let fenced = topics.filter { !$0.state.areProducersStopped }
-        guard !fenced.isEmpty else { return then() }
+    }
+
+    /// Sets the read-only configs of the topics for which a source broker does not report them. `then` receives true if
+    /// all source brokers have already reported these configs.
+    private func fence(
+        _ topics: [Identifier], in topology: ClusterTopology,
+        then: @escaping (_ isFenced: Bool, _ problem: String?) -> Void
+    ) {
         let keys = SourceTopicConfigs.fence.keys.sorted()
         source.gather(
-            topology.brokers,
-            { source.configs(of: fenced.map(\.name), keys: keys, from: .node($0), then: $1) }
+            topology.brokers, { source.configs(of: topics, keys: keys, from: .node($0), then: $1) }
         ) {
             [self] (results: [Result<SourceCluster.TopicConfigResults, BackupError>]) in
-            var writable: [Identifier] = []
-            for topic in fenced {
-                let isFenced = results.allSatisfy {
-                    $0.value?.configs[topic.name]?.isFenced == true
-                }
-                fencedSince[topic.id] = isFenced ? fencedSince[topic.id] ?? loop.now : nil
-                if !isFenced { writable.append(topic.name) }
+            let writable = topics.filter { topic in
+                results.contains { $0.value?.configs[topic]?.isFenced != true }
             }
-            guard !writable.isEmpty else { return then() }
-            source.fence(writable, validateOnly: false) { [self] error in
-                switchProblem =
-                    error.map { "The source's topics cannot be made read-only: \($0)" }
-                    ?? results.lazy.compactMap(\.error).first?.description
-                then()
+            guard !writable.isEmpty else { return then(true, nil) }
+            source.fence(writable, validateOnly: false) { error in
+                let problem = error.map { "The source's topics cannot be made read-only: \($0)" }
+                then(false, problem ?? results.lazy.compactMap(\.error).first?.description)
             }
         }
     }
@@ -151,39 +204,6 @@ extension MirrorCoordinator {
                     BackupError("The source's topics cannot be made writable again: \(error)"))
             }
             submit(planner.finishUnfencing()) { then($0.error.map { BackupError($0.description) }) }
-        }
-    }
-
-    /// Calls `then` with true if `cut` has every record of `topics`, and none of their transactions is open. The method
-    /// compares the cut with the source's log end offsets, because the high watermarks omit batches that arrived before
-    /// the topic became read-only and that are not replicated yet.
-    private func isLastCut(
-        _ cut: CutAttempt.Cut, of topics: [MirroredTopic], in topology: ClusterTopology,
-        then: @escaping (Bool) -> Void
-    ) {
-        let partitions = topics.flatMap { topic in
-            topic.state.partitions.indices.map { TopicPartition(topic.name, Int32($0)) }
-        }
-        guard !partitions.isEmpty, partitions.allSatisfy({ cut.partitions[$0] != nil }) else {
-            return then(false)
-        }
-        if let partition = partitions.first(where: cut.partitionsWithOpenTransactions.contains) {
-            switchProblem =
-                "The switch waits for an open transaction in \(partition) to end or to time out."
-            return then(false)
-        }
-        source.offsets(.latest, of: partitions, in: topology, replicaID: .max) { [self] ends in
-            let stored = topics.flatMap { $0.state.partitions.map(\.endOffset) }
-            let growing = zip(partitions, stored).first { partition, end in
-                ends.values[partition]?.rawValue != end
-                    || cut.partitions[partition]?.endOffset != end
-            }?.0
-            switchProblem =
-                ends.failure?.description
-                ?? growing.map {
-                    "The switch waits, because the source still receives records in \($0)."
-                }
-            then(switchProblem == nil)
         }
     }
 }

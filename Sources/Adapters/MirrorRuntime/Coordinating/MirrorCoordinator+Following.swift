@@ -102,8 +102,11 @@ extension MirrorCoordinator {
         then:
             @escaping (Result<SourceCluster.TopicConfigResults, BackupError>, [Identifier]) -> Void
     ) {
-        source.unreadableTopics(among: new, in: topology) { [self] unreadable in
-            source.configs(of: known + new) { then($0, unreadable) }
+        source.unreadableTopics(among: new, in: topology) { [self] result in
+            switch result {
+            case .success(let unreadable): source.configs(of: known + new) { then($0, unreadable) }
+            case .failure(let error): then(.failure(error), [])
+            }
         }
     }
 
@@ -120,6 +123,7 @@ extension MirrorCoordinator {
             "Topic \($0) is not mirrored, because it already exists in this cluster. Start it with --start, or "
                 + "exclude it with --exclude."
         }
+        following.refreshProblems += planner.problems(withFencesOf: found.configs)
         for (name, configs) in found.configs.sorted(by: { $0.key < $1.key }) {
             let (changes, invalid) = planner.configChanges(of: name, to: configs)
             guard planner.image.topicID(named: name) != nil else { continue }
@@ -144,6 +148,7 @@ extension MirrorCoordinator {
         do {
             return try planner.discover(
                 .init(name, topic, configs),
+                isNew: !knownTopicIDs.contains(topic.id) || topic.id == .zero,
                 defaultReplicationFactor: manager.context.brokerSettings.int(
                     "default.replication.factor"),
                 now: loop.wallTime)
@@ -188,7 +193,12 @@ extension MirrorCoordinator {
             guard let acls = (result.value ?? nil).map(planner.relevantAcls) else {
                 return then(nil)
             }
-            guard manager.context.authorizer == nil else { return then(planner.follow(acls: acls)) }
+            guard manager.context.authorizer == nil else {
+                following.warnings += MirrorPlanner.omittedAcls(among: acls).prefix(3).map {
+                    "The mirror does not copy \($0.codes), because that ACL has an unknown code."
+                }
+                return then(planner.follow(acls: acls))
+            }
             if !acls.isEmpty {
                 following.warnings.append(
                     "The source's ACLs are not copied, because this cluster has no authorizer. Every client of "

@@ -32,15 +32,18 @@ final class MirrorCoordinator {
     var following = Following()
     /// The time since which each topic has waited to join the cuts.
     var joiningSince: [TopicID: Instant] = [:]
-    /// The time since which each topic in the phase `switching` is known to be read-only at the source.
-    var fencedSince: [TopicID: Instant] = [:]
-    /// The end offsets of each switching topic whose source is not read-only. For such a topic, `fencedSince` holds the
-    /// time at which these offsets last changed.
-    var quietEnds: [TopicID: [Int64]] = [:]
+    /// The source's topics in the latest round that needed no change. A topic that the mirror creates later is new in
+    /// the source only if this set lacks its ID.
+    var knownTopicIDs: Set<TopicID> = []
+    var switchProgress = SwitchProgress()
+    /// The time from which a round that takes no cut moves the log start offsets instead.
+    var logStartTime: Instant?
     /// The time of the latest cut that was not stored, because it was equal to the stored cut.
     var confirmedCutTime = Timestamp.none
     /// The reason why a switch has not finished with the latest cut.
     var switchProblem: String?
+    /// The failure of the latest request that a switch has sent to the source.
+    var fenceProblem: String?
     /// The brokers' responses to the latest query of the loop that moves topics to their next phase.
     private(set) var latestReports: [ClusterMirrorReport] = []
     private(set) var isClosed = false
@@ -92,7 +95,7 @@ final class MirrorCoordinator {
         )
         var problems =
             following.problems
-            + [switchProblem, failoverProblem, unfencing.problem].compactMap { $0 }
+            + [fenceProblem ?? switchProblem, failoverProblem, unfencing.problem].compactMap { $0 }
         if let roundFailure, loop.now - roundFailure.since >= Self.failureGracePeriod {
             problems.append("No new cut can be taken. \(roundFailure.cause)")
         }
@@ -208,7 +211,7 @@ final class MirrorCoordinator {
             $0.state.phase.isCopying || $0.state.phase == .logAlignment
         }
         if !mirror.topics.contains(where: { $0.state.phase == .switching }) {
-            (switchProblem, fencedSince, quietEnds) = (nil, [:], [:])
+            (switchProblem, fenceProblem, switchProgress) = (nil, nil, SwitchProgress())
         }
         let mustUnfence = !planner.topicsToUnfence.isEmpty
         guard needsSource || mustUnfence || !mirror.definition.includedTopics.isEmpty else {
@@ -237,6 +240,7 @@ final class MirrorCoordinator {
                 case .failure(let error): finishRound(from: start, error)
                 case .success(true): schedule(after: .zero) { $0.runRound() }
                 case .success(false):
+                    knownTopicIDs = Set(topology.partitions.values.map(\.topicID))
                     takeCut(in: topology, planner) { [self] in finishRound(from: start, $0) }
                 }
             }

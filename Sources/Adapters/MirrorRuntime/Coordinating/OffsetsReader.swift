@@ -19,16 +19,22 @@ final class OffsetsReader {
 
         init(_ partition: TopicPartition, topicID: TopicID, loop: any EventLoop, seed: UInt64) {
             (sourceTopicID, self.loop) = (topicID, loop)
-            copy = PartitionCopy(partition, from: .init(), caughtUpTime: loop.wallTime, seed: seed)
+            copy = PartitionCopy(partition, from: .init(), caughtUpTime: Timestamp(0), seed: seed)
         }
 
         func isReady(forSourceEpoch leaderEpoch: LeaderEpoch) -> Bool { true }
 
-        func gapRules(tombstoneRetention: Duration) -> PartitionCopy.GapRules {
+        var gapRules: PartitionCopy.GapRules {
+            // Kafka's default of `delete.retention.ms` is far longer than the first read of a partition.
             .init(
-                tombstoneRetention: tombstoneRetention, isInitialCopy: !hasCaughtUp,
-                isLogEmpty: copy.position == .zero)
+                tombstoneRetention: .hours(24), isInitialCopy: !hasCaughtUp,
+                isLogEmpty: !hasCaughtUp
+            )
         }
+
+        var checkOffset: Offset? { nil }
+
+        func check(_ response: PartitionCopy.Response) {}
 
         func append(_ append: PartitionCopy.Append) {
             isDenied = false
@@ -42,10 +48,15 @@ final class OffsetsReader {
         func accessDenied() { (isDenied, retryTime) = (true, loop.now + Self.deniedBackoff) }
     }
 
+    /// The longest lag with which the reader starts an attempt without waiting.
+    private static let lagMax = Duration.seconds(2)
+
     private let fetcher: SourceFetcher
     private let loop: any EventLoop
     private let entropy: any RandomSource
     private var targets: [TopicPartition: Target] = [:]
+    /// The time up to which all partitions must have been read before the next attempt, while a partition lags.
+    private var requiredTime: Timestamp?
 
     init(_ source: MirrorSource, loop: any EventLoop, entropy: any RandomSource) {
         (fetcher, self.loop, self.entropy) = (SourceFetcher(source), loop, entropy)
@@ -57,13 +68,14 @@ final class OffsetsReader {
     var isReading: Bool { !targets.isEmpty && !targets.values.contains(where: \.isDenied) }
 
     /// Reads the partitions of `__consumer_offsets` in `topology`, or no partition if `topology` is nil. A partition
-    /// whose log has changed at the source is read again from its start.
+    /// whose log has changed at the source, or whose tombstones may have been missed, is read again from its start.
     func follow(_ topology: ClusterTopology?) {
         var current: [TopicPartition: Target] = [:]
         let partitions =
             topology?.partitions.filter { $0.key.topic == TopicSelection.offsetsTopic } ?? [:]
         for (partition, found) in partitions.sorted(by: { $0.key < $1.key }) {
             if let target = targets[partition], target.copy.failure == nil,
+                target.copy.check == nil,
                 target.sourceTopicID == found.topicID,
                 found.leader == .none || found.leaderEpoch >= target.copy.lastEpoch
             {
@@ -77,7 +89,18 @@ final class OffsetsReader {
         fetcher.assign(targets.sorted { $0.key < $1.key }.map(\.value))
     }
 
-    func beginAttempt() { for target in targets.values { target.copy.beginAttempt() } }
+    /// Begins an attempt to find a cut, unless a partition lags. Returns the lagging partition, or nil.
+    ///
+    /// A cut has only those offset commits outside transactions that were read before its attempt began. The cut of a
+    /// reader that has just started would therefore move the groups back to offsets that are arbitrarily old.
+    func beginAttempt() -> TopicPartition? {
+        let recent = Timestamp(loop.wallTime.rawValue - Self.lagMax.inMilliseconds)
+        let time = min(requiredTime ?? recent, recent)
+        let lagging = targets.filter { $0.value.copy.caughtUpTime < time }.keys.min()
+        requiredTime = lagging == nil ? nil : time
+        if lagging == nil { for target in targets.values { target.copy.beginAttempt() } }
+        return lagging
+    }
 
     var progress: [TopicPartition: CutAttempt.Progress] { targets.mapValues { .init($0.copy) } }
 

@@ -17,6 +17,8 @@ internal import ServerCore
 /// with the source, and verifies the last shared batch.
 final class ReplicaCopy: CopyTarget {
     private static let deniedBackoff = Duration.seconds(2)
+    /// The largest number of local bytes that the `TombstoneCheck` reads for one response of the source.
+    private static let checkBytesMax = 4 << 20
 
     let partition: Partition
     let sourceTopicID: TopicID
@@ -34,6 +36,10 @@ final class ReplicaCopy: CopyTarget {
     private var previousEnd = Offset.zero
     /// True after a failed append, when the log no longer ends where the copy ends.
     private var isAbandoned = false
+    /// True if the next fetch serves the `TombstoneCheck`. The check and the copy take turns.
+    private var isCheckNext = false
+    /// The reason why the latest step of the `TombstoneCheck` has failed, or nil.
+    private var checkProblem: String?
 
     /// - Parameter caughtUpTime: A time at which the source had no record beyond the mirror's cut.
     init(_ partition: Partition, _ mirror: PartitionMirrorState, caughtUpTime: Timestamp)
@@ -60,7 +66,14 @@ final class ReplicaCopy: CopyTarget {
                     $0.producerID < BackupState.selfAssignedProducerIDs
                 }?.producerID
                 ?? .none
+            end.hasTransactions =
+                !end.openRuns.isEmpty
+                || producers.sortedEntries.contains { $0.coordinatorEpoch >= 0 }
         }
+        // A cut passes an offset gap only after the check of that gap.
+        end.hasUncheckedGaps =
+            !isAligning && partition.settings.cleaning != nil
+            && partition.log.copiedGapEnd.rawValue > mirror.cut.endOffset
         start = end.offset
         copy = PartitionCopy(
             partition.name, from: end, caughtUpTime: caughtUpTime,
@@ -111,18 +124,22 @@ final class ReplicaCopy: CopyTarget {
         return partition.highWatermark >= previousEnd
     }
 
-    func gapRules(tombstoneRetention: Duration) -> PartitionCopy.GapRules {
+    var gapRules: PartitionCopy.GapRules {
         let (mirror, log) = (partition.mirror, partition.log)
         return PartitionCopy.GapRules(
-            tombstoneRetention: tombstoneRetention,
-            isInitialCopy: isAligning
-                || mirror?.topic.hasCut == false && mirror?.cut.endOffset == 0,
-            isLogEmpty: log.earliestOffset == log.logEndOffset)
+            tombstoneRetention: partition.settings.cleaning?.deleteRetention ?? .zero,
+            isInitialCopy: mirror?.topic.hasCut == false,
+            isLogEmpty: isAligning || log.earliestOffset == log.logEndOffset)
     }
 
     func append(_ append: PartitionCopy.Append) {
+        // Each further gap restarts the check, so the check waits for a response without gaps.
+        isCheckNext = !append.hasGaps
+        // The source may have deleted all records that the check had not compared yet.
+        copy.check?.skip(to: partition.log.logStartOffset)
+        copy.concludeCheck()
         guard !isAligning else {
-            if copy.generation != nil { sharedEnd = start }
+            if copy.generation != nil { sharedEnd = lacksSharedRecords ? .zero : start }
             return
         }
         guard !append.batches.isEmpty else { return }
@@ -139,6 +156,25 @@ final class ReplicaCopy: CopyTarget {
             case .file, .partialWrite, .closed: partition.storageFailed(error)
             default: break
             }
+        }
+    }
+
+    /// True if this cluster has deleted shared records after the failover, and the source still has these records. The
+    /// failback must then copy the whole log. Records that are older than the retention time are not missed.
+    private var lacksSharedRecords: Bool {
+        let log = partition.log
+        guard copy.sourceStart < min(log.earliestOffset, start) else { return false }
+        guard let retention = log.configuration.retentionAge else { return true }
+        do throws(LogError) {
+            var batches = try log.read(
+                from: log.logStartOffset, upTo: log.logEndOffset, maxBytes: 1, minOneBatch: true
+            ).batches
+            guard let first = try batches.next()?.header else { return true }
+            let expiry = partition.context.loop.wallTime.rawValue - retention.inMilliseconds
+            return first.maxTimestamp.rawValue > expiry
+        } catch {
+            // A new copy also replaces the batch that cannot be read.
+            return true
         }
     }
 
@@ -162,9 +198,84 @@ final class ReplicaCopy: CopyTarget {
         retryTime = partition.context.loop.now + Self.deniedBackoff
     }
 
+    // MARK: Missed tombstones
+
+    /// The end of the local records whose transactions have ended.
+    private var decidedEnd: Offset {
+        partition.log.lastStableOffset(highWatermark: partition.highWatermark)
+    }
+
+    var checkOffset: Offset? {
+        guard isCheckNext, let offset = copy.check?.position else { return nil }
+        return offset < decidedEnd ? offset : nil
+    }
+
+    func check(_ response: PartitionCopy.Response) {
+        isCheckNext = false
+        // If the log start offset has moved during the fetch, the copy's turn moves the check past that offset.
+        guard isCurrent, copy.check?.position ?? .none >= partition.log.logStartOffset else {
+            return
+        }
+        do {
+            let source = try Self.batches(in: response.records)
+            let end = min(source.last?.nextOffset ?? .zero, decidedEnd)
+            var remainingBytes = Self.checkBytesMax
+            while let position = copy.check?.position, position < end, remainingBytes > 0 {
+                let bytes = try partition.log.read(
+                    from: position, upTo: end, maxBytes: remainingBytes, minOneBatch: true
+                ).load()
+                let local = try Self.batches(in: bytes)
+                let committed = try committedBatches(among: local, from: position)
+                try copy.check?.compare(
+                    committed, with: source, upTo: local.last?.nextOffset ?? end,
+                    highWatermark: response.highWatermark)
+                remainingBytes -= bytes.count
+            }
+            checkProblem = nil
+        } catch {
+            checkProblem = "The log cannot be compared with the source's compacted log: \(error)"
+            retryTime = partition.context.loop.now + Self.deniedBackoff
+        }
+        copy.concludeCheck()
+    }
+
+    private static func batches(in bytes: SharedBytes) throws(RecordBatchError) -> [RecordBatchView]
+    {
+        var sequence = RecordBatchSequence(bytes)
+        var batches: [RecordBatchView] = []
+        while let batch = try sequence.next() {
+            try batch.checkCRC()
+            batches.append(batch)
+        }
+        return batches
+    }
+
+    private func committedBatches(among batches: [RecordBatchView], from start: Offset)
+        throws(LogError) -> [RecordBatchView]
+    {
+        guard let end = batches.last?.nextOffset else { return [] }
+        let aborted = Dictionary(
+            grouping: try partition.log.abortedTransactions(from: start, to: end), by: \.producerID)
+        return batches.filter { batch in
+            let isAborted = aborted[batch.producerID]?.contains {
+                $0.firstOffset < batch.nextOffset && batch.baseOffset < $0.lastOffset
+            }
+            return !batch.isControl && !(batch.isTransactional && isAborted == true)
+        }
+    }
+
+    // MARK: Reports
+
     /// Adds the progress of the copy to the report of the partition.
     func complete(_ report: inout ClusterMirrorReport.Partition, for query: ClusterMirrorQuery) {
-        if let cause = copy.failure ?? problem, report.problem.isEmpty || copy.failure != nil {
+        let checking = copy.check.map {
+            checkProblem
+                ?? "The source has compacted records that were not copied yet. The mirror checks that it "
+                + "has missed no tombstone, and has reached offset \($0.position.rawValue)."
+        }
+        if let cause = copy.failure ?? problem ?? checking,
+            report.problem.isEmpty || copy.failure != nil
+        {
             (report.problem, report.isFailed) = (
                 cause.truncated(toBytes: 1_000), copy.failure != nil
             )
@@ -176,6 +287,9 @@ final class ReplicaCopy: CopyTarget {
         report.lagMs = max(0, (partition.context.loop.wallTime - copy.caughtUpTime).inMilliseconds)
         (report.generation, report.maxProducerID) = (
             copy.generation ?? -1, copy.maxProducerID.rawValue
+        )
+        (report.hasTransactions, report.dataEndOffset) = (
+            copy.hasTransactions, copy.dataEnd.rawValue
         )
         if query.includesRuns { report.runs = copy.runs.map { .init($0) } }
     }

@@ -16,12 +16,16 @@ protocol CopyTarget: AnyObject {
     var problem: String? { get set }
     /// The earliest time of the next fetch.
     var retryTime: Instant { get set }
+    var gapRules: PartitionCopy.GapRules { get }
+    /// The offset of the next fetch, if that fetch must serve the copy's `TombstoneCheck` instead of the copy.
+    var checkOffset: Offset? { get }
 
     /// Returns true if the target can take more batches from the source's leader in `leaderEpoch`.
     func isReady(forSourceEpoch leaderEpoch: LeaderEpoch) -> Bool
-    func gapRules(tombstoneRetention: Duration) -> PartitionCopy.GapRules
     /// Called after each successful response.
     func append(_ append: PartitionCopy.Append)
+    /// Called with the response to a fetch at `checkOffset`. The response is empty if the fetch has failed.
+    func check(_ response: PartitionCopy.Response)
     /// Called if the source's log has diverged from the copy: `epoch` ends at `end` in the source, which is before the
     /// end of the copy (KIP-320).
     func sourceDiverged(in epoch: LeaderEpoch, at end: Offset)
@@ -41,6 +45,13 @@ final class SourceFetcher {
         var nextFetchTime = Instant.zero
     }
 
+    /// The part of a Fetch request that belongs to one target.
+    private struct Fetch {
+        let target: any CopyTarget
+        let request: BackupSession.Fetch
+        var isCheck = false
+    }
+
     private static let responseBytesMax = 3 << 20
     /// The pause after a response of less than `smallResponseBytes`. The pause lets the source collect batches, so that
     /// the number of requests does not grow with the number of batches.
@@ -49,8 +60,8 @@ final class SourceFetcher {
     private static let retryBackoff = Duration.milliseconds(200)
     private static let overdueInterval = Duration.seconds(1)
     private static let refreshInterval = Duration.seconds(10)
-    /// Kafka's default of `delete.retention.ms`.
-    private static let defaultTombstoneRetention = Duration.hours(24)
+    /// The longest time for which the source delays an empty response.
+    private static let fetchWait = Duration.milliseconds(500)
 
     /// This fetcher's share of the mirror's throttle, or nil for no limit.
     var bytesPerSecond: Int?
@@ -62,8 +73,7 @@ final class SourceFetcher {
     private var targets: [any CopyTarget] = []
     private var leaders: [BrokerID: Leader] = [:]
     private var topology: ClusterTopology?
-    private var tombstoneRetention: [Identifier: Duration] = [:]
-    /// The number of events after which a fetch needs newer metadata and configs: new targets, and new connections.
+    /// The number of events after which a fetch needs newer metadata: new targets, and new connections.
     private var invalidationCount = 1
     /// The value of `invalidationCount` at the start of the latest successful refresh.
     private var refreshedCount = 0
@@ -110,18 +120,8 @@ final class SourceFetcher {
         source.topology(ofCluster: clusterID) { [self] result in
             guard let found = result.value else { return finishRefresh(result.error) }
             _ = noteNewConnections()
-            let count = invalidationCount
-            let names = Set(targets.map(\.copy.partition.topic)).subtracting([
-                TopicSelection.offsetsTopic
-            ])
-            source.configs(of: names.sorted(), keys: ["delete.retention.ms"]) { [self] result in
-                guard let configs = result.value?.configs else {
-                    return finishRefresh(result.error)
-                }
-                (topology, refreshedCount) = (found, count)
-                tombstoneRetention = configs.compactMapValues(\.tombstoneRetention)
-                finishRefresh(nil)
-            }
+            (topology, refreshedCount) = (found, invalidationCount)
+            finishRefresh(nil)
         }
     }
 
@@ -161,7 +161,7 @@ final class SourceFetcher {
     }
 
     /// Returns true if the client has opened a connection since the last call. A source broker may then have restarted
-    /// with other records or other configs.
+    /// with other records.
     private func noteNewConnections() -> Bool {
         guard source.admin.connectionCount != connectionCount else { return false }
         connectionCount = source.admin.connectionCount
@@ -207,7 +207,7 @@ final class SourceFetcher {
     }
 
     private func fetch(from leader: Leader, in topology: ClusterTopology) {
-        var fetches: [(target: any CopyTarget, request: BackupSession.Fetch)] = []
+        var fetches: [Fetch] = []
         // Disable long polling if a partition is not ready yet or still needs its comparison with the source, because a
         // delayed response would also delay that partition.
         var mayWait = true
@@ -218,8 +218,16 @@ final class SourceFetcher {
                 mayWait = false
                 continue
             }
-            mayWait = mayWait && target.copy.isConfirmed(in: epoch)
-            fetches.append((target, target.copy.nextFetch(leaderEpoch: epoch)))
+            mayWait = mayWait && target.copy.isConfirmed(in: epoch) && target.copy.check == nil
+            if let offset = target.checkOffset, target.copy.isConfirmed(in: epoch) {
+                let request = BackupSession.Fetch(
+                    partition: target.copy.partition, offset: offset, lastFetchedEpoch: .none,
+                    leaderEpoch: epoch)
+                fetches.append(Fetch(target: target, request: request, isCheck: true))
+            } else {
+                let request = target.copy.nextFetch(leaderEpoch: epoch)
+                fetches.append(Fetch(target: target, request: request))
+            }
         }
         guard !fetches.isEmpty else {
             return schedulePoll(at: loop.now + (mayWait ? Self.retryBackoff : .milliseconds(5)))
@@ -227,6 +235,7 @@ final class SourceFetcher {
         (leader.isFetching, leader.overdueTime) = (true, loop.now + Self.overdueInterval)
         schedulePoll(at: leader.overdueTime)
         let (count, limit) = (invalidationCount, bytesPerSecond.map { max($0 / 4, 1) })
+        let latestReadTime = loop.wallTime + Self.fetchWait
         source.fetchPartitions(
             fetches.map(\.request), in: topology,
             bytesMax: min(limit ?? .max, Self.responseBytesMax),
@@ -239,7 +248,8 @@ final class SourceFetcher {
                 throttledUntil = max(throttledUntil, loop.now) + .seconds(1) * size / bytesPerSecond
             }
             let isValid = count == invalidationCount
-            let outOfRange = isValid ? receive(results, of: fetches, from: leader) : []
+            let time = min(latestReadTime, loop.wallTime)
+            let outOfRange = isValid ? receive(results, of: fetches, from: leader, at: time) : []
             lookUpLogStarts(of: outOfRange, in: topology) { [self] in
                 leader.isFetching = false
                 leader.nextFetchTime =
@@ -252,25 +262,33 @@ final class SourceFetcher {
     /// Passes a response to the targets. Returns the targets whose offsets were out of range.
     private func receive(
         _ results: SourceCluster.PartitionResults<FetchResponse.PartitionData>,
-        of fetches: [(target: any CopyTarget, request: BackupSession.Fetch)], from leader: Leader
+        of fetches: [Fetch], from leader: Leader, at time: Timestamp
     ) -> [any CopyTarget] {
         var outOfRange: [any CopyTarget] = []
         var lastServed: (any CopyTarget)?
         let assigned = Set(leader.targets.map { ObjectIdentifier($0) })
-        for (target, request) in fetches where assigned.contains(ObjectIdentifier(target)) {
+        for fetch in fetches where assigned.contains(ObjectIdentifier(fetch.target)) {
+            let (target, request) = (fetch.target, fetch.request)
             guard let found = results.values[request.partition] else {
                 // A broker that throttles this client omits partitions without an error.
                 if let failure = results.failure { backOff(target, "\(failure)") }
                 continue
             }
+            if found.records?.isEmpty == false { lastServed = target }
+            var response = PartitionCopy.Response(
+                found.records ?? .empty, highWatermark: Offset(max(found.highWatermark, 0)),
+                time: time)
+            (response.logStartOffset, response.lastStableOffset) = (
+                Offset(found.logStartOffset), Offset(found.lastStableOffset)
+            )
             switch found.errorCode {
+            // The copy's own fetch follows, and handles the cause of an error.
+            case _ where fetch.isCheck: target.check(response)
             case .none where found.divergingEpoch.endOffset >= 0:
                 target.sourceDiverged(
                     in: LeaderEpoch(found.divergingEpoch.epoch),
                     at: Offset(found.divergingEpoch.endOffset))
-            case .none:
-                if found.records?.isEmpty == false { lastServed = target }
-                receive(found, of: request, for: target)
+            case .none: receive(response, of: request, for: target)
             case .offsetOutOfRange:
                 target.copy.receiveOutOfRange(of: request)
                 outOfRange.append(target)
@@ -285,26 +303,17 @@ final class SourceFetcher {
     }
 
     private func receive(
-        _ found: FetchResponse.PartitionData, of request: BackupSession.Fetch,
+        _ response: PartitionCopy.Response, of request: BackupSession.Fetch,
         for target: any CopyTarget
     ) {
-        let rules = gapRules(of: target)
         do throws(BackupError) {
             let append = try target.copy.receive(
-                found.records ?? .empty, highWatermark: Offset(max(found.highWatermark, 0)),
-                of: request,
-                rules: rules, now: loop.wallTime)
+                response, of: request, rules: target.gapRules, now: loop.wallTime)
             target.problem = nil
             target.append(append)
         } catch {
             backOff(target, error.description)
         }
-    }
-
-    private func gapRules(of target: any CopyTarget) -> PartitionCopy.GapRules {
-        target.gapRules(
-            tombstoneRetention: tombstoneRetention[target.copy.partition.topic]
-                ?? Self.defaultTombstoneRetention)
     }
 
     private func backOff(_ target: any CopyTarget, _ problem: String) {
@@ -319,7 +328,7 @@ final class SourceFetcher {
             [self] results in
             for target in targets where !isClosed {
                 if let start = results.values[target.copy.partition] {
-                    let rules = gapRules(of: target)
+                    let rules = target.gapRules
                     target.copy.receive(logStart: start, rules: rules)
                 } else {
                     backOff(

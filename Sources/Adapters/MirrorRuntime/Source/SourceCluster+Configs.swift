@@ -30,37 +30,28 @@ extension SourceCluster {
     /// - Parameter keys: The configs to read, or nil for all configs.
     func configs(
         of topics: [Identifier], keys: [String]? = nil, from broker: RequestDestination = .any,
-        adding earlier: TopicConfigResults = .init(), then: @escaping Completion<TopicConfigResults>
+        then: @escaping Completion<TopicConfigResults>
     ) {
-        guard !topics.isEmpty else { return then(.success(earlier)) }
-        var request = DescribeConfigsRequest(
-            resources: topics.prefix(Self.resourcesPerRequest).map {
-                .init(
-                    resourceType: ConfigRecord.topicResource, resourceName: $0,
-                    configurationKeys: keys)
-            })
-        if keys == nil {
-            request.unknownTaggedFields = [
-                RawTaggedField(tag: MirroredTopicState.tag, data: .empty)
-            ]
+        let resources = topics.map {
+            DescribeConfigsRequest.DescribeConfigsResource(
+                resourceType: ConfigRecord.topicResource, resourceName: $0, configurationKeys: keys)
         }
-        send(request, to: broker, versions: 4...4) { [self] result in
-            var results = earlier
-            do {
-                for found in try result.get().results {
-                    if found.errorCode == .none {
-                        results.configs[found.resourceName] = try Self.configs(in: found)
-                    } else {
-                        results.errors[found.resourceName] = found.errorCode
-                    }
-                }
-            } catch {
-                return then(
-                    .failure(BackupError("The source's topic configs cannot be read: \(error)")))
+        let stateField = RawTaggedField(tag: MirroredTopicState.tag, data: .empty)
+        var results = TopicConfigResults()
+        describeConfigs(
+            of: resources[...], from: broker, taggedFields: keys == nil ? [stateField] : []
+        ) { found in
+            guard found.errorCode == .none else {
+                return results.errors[found.resourceName] = found.errorCode
             }
-            configs(
-                of: Array(topics.dropFirst(Self.resourcesPerRequest)), keys: keys, from: broker,
-                adding: results, then: then)
+            do { results.configs[found.resourceName] = try Self.configs(in: found) } catch {
+                results.errors[found.resourceName] = .corruptMessage
+            }
+        } then: { result in
+            then(
+                result.map { results }.mapError {
+                    BackupError("The source's topic configs cannot be read: \($0)")
+                })
         }
     }
 
@@ -122,28 +113,20 @@ extension SourceCluster {
 
     /// Reads all ACLs. The result is nil if the source has no authorizer.
     func acls(then: @escaping Completion<[ClusterMirrorChange.Acl]?>) {
-        let request = DescribeAclsRequest(
-            resourceTypeFilter: AclResourceType.any.rawValue, resourceNameFilter: nil,
-            patternTypeFilter: PatternType.any.rawValue, principalFilter: nil, hostFilter: nil,
-            operation: AclOperation.any.rawValue, permissionType: AclPermissionType.any.rawValue)
-        send(request) { result in
-            switch result.flatMap({ $0.errorCode.result($0.resources) }) {
+        describeAcls { result in
+            switch result {
             case .failure(.rejected(.securityDisabled, _)): then(.success(nil))
             case .failure(let error):
                 let remedy =
                     error.isTransient
                     ? "" : " Grant DESCRIBE on the source cluster, or set mirror.acl.enable=false."
                 then(.failure(BackupError("The source's ACLs are not copied: \(error).\(remedy)")))
-            case .success(let resources):
-                let acls = resources.flatMap { resource in
-                    resource.acls.map {
-                        ClusterMirrorChange.Acl(
-                            resourceType: resource.resourceType,
-                            resourceName: resource.resourceName,
-                            patternType: resource.patternType, principal: $0.principal,
-                            host: $0.host,
-                            operation: $0.operation, permissionType: $0.permissionType)
-                    }
+            case .success(let records):
+                let acls = records.map {
+                    ClusterMirrorChange.Acl(
+                        resourceType: $0.resourceType, resourceName: $0.resourceName,
+                        patternType: $0.patternType, principal: $0.principal, host: $0.host,
+                        operation: $0.operation, permissionType: $0.permissionType)
                 }
                 then(.success(acls))
             }
@@ -153,7 +136,7 @@ extension SourceCluster {
     /// Finds the topics that the client may describe but not read, by fetching one batch of each topic.
     func unreadableTopics(
         among topics: [Identifier], in topology: ClusterTopology,
-        then: @escaping ([Identifier]) -> Void
+        then: @escaping Completion<[Identifier]>
     ) {
         let fetches = topics.map { TopicPartition($0, 0) }
             .filter { topology.partitions[$0]?.leader ?? BrokerID.none != BrokerID.none }
@@ -162,10 +145,14 @@ extension SourceCluster {
                     partition: $0, offset: .zero, lastFetchedEpoch: .none, leaderEpoch: .none)
             }
         fetchPartitions(fetches, in: topology, bytesMax: 1, waitsForRecords: false) { results in
-            then(
-                results.values.filter { $0.value.errorCode == .topicAuthorizationFailed }.map(
-                    \.key.topic
-                ).sorted())
+            // The error of a partition is expected, because the offset 0 may have been deleted.
+            if let failure = results.failure,
+                fetches.contains(where: { results.values[$0.partition] == nil })
+            {
+                return then(.failure(failure))
+            }
+            let denied = results.values.filter { $0.value.errorCode == .topicAuthorizationFailed }
+            then(.success(denied.map(\.key.topic).sorted()))
         }
     }
 }

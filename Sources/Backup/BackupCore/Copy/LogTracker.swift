@@ -14,6 +14,10 @@ package struct LogTracker {
         package var hasGaps = false
         package var recordCount = 0
         package var maxProducerID = ProducerID.none
+        /// The end of the last batch that is not a transaction marker, or zero if there is no such batch.
+        package var dataEnd = Offset.zero
+        /// True if a batch has records of a transaction.
+        package var hasTransactions = false
         /// The highest schema ID of each context, if the log belongs to the topic of the schema registry.
         var highestSchemaIDs: [String: Int64] = [:]
         /// True if a batch has a producer ID that no controller allocates.
@@ -206,6 +210,10 @@ package struct LogTracker {
                 read.headers.append(
                     (batch.baseOffset, batch.header.maxTimestamp, batch.sizeInBytes))
                 read.hasGaps = read.hasGaps || isCompacted
+                if !batch.isControl {
+                    read.dataEnd = batch.nextOffset
+                    read.hasTransactions = read.hasTransactions || batch.isTransactional
+                }
                 if batch.producerID < BackupState.selfAssignedProducerIDs {
                     read.maxProducerID = max(read.maxProducerID, batch.producerID)
                 } else {

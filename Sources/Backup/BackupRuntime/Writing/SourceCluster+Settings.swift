@@ -1,14 +1,14 @@
 package import BackupCore
 internal import Bytes
 package import ClientRuntime
-internal import InternalRecords
+package import InternalRecords
 internal import Model
-internal import Wire
-internal import WireMessages
+package import Wire
+package import WireMessages
 
 extension SourceCluster {
     /// The number of resources in one DescribeConfigs request. A response has about 2 KB for each topic.
-    package static let resourcesPerRequest = 500
+    private static let resourcesPerRequest = 500
     /// A topic name that only a wildcard ACL is expected to match.
     private static let unmentionedTopic: Identifier = "0-martlet-backup-permission-check"
     /// The maximum number of groups whose offsets are fetched concurrently.
@@ -72,7 +72,7 @@ extension SourceCluster {
                     configurationKeys: nil)
             }
         listConfiguredGroups(into: reading) { [self] groups in
-            readConfigs(ArraySlice(resources + groups), into: reading) { [self] in
+            readConfigs(resources + groups, into: reading) { [self] in
                 readAcls(into: reading) { [self] in
                     readQuotas(into: reading) { [self] in
                         countCredentials(into: reading) { [self] in
@@ -123,18 +123,39 @@ extension SourceCluster {
     }
 
     private func readConfigs(
-        _ resources: ArraySlice<DescribeConfigsRequest.DescribeConfigsResource>,
-        into reading: Reading, then: @escaping () -> Void
+        _ resources: [DescribeConfigsRequest.DescribeConfigsResource], into reading: Reading,
+        then: @escaping () -> Void
     ) {
-        guard !resources.isEmpty, reading.failure == nil else { return then() }
-        let request = DescribeConfigsRequest(
+        guard reading.failure == nil else { return then() }
+        describeConfigs(of: resources[...]) {
+            Self.add($0, to: reading)
+        } then: { result in
+            _ = reading.accept(result, "Configs", errorCode: { _ in .none })
+            then()
+        }
+    }
+
+    /// Reads the configs of resources with as many requests as necessary, and passes each resource's result to
+    /// `receive`.
+    ///
+    /// - Parameter taggedFields: The tagged fields of each request, which need version 4.
+    package func describeConfigs(
+        of resources: ArraySlice<DescribeConfigsRequest.DescribeConfigsResource>,
+        from broker: RequestDestination = .any, taggedFields: [RawTaggedField] = [],
+        receive: @escaping (DescribeConfigsResponse.DescribeConfigsResult) -> Void,
+        then: @escaping (Result<Void, ClientError>) -> Void
+    ) {
+        guard !resources.isEmpty else { return then(.success(())) }
+        var request = DescribeConfigsRequest(
             resources: Array(resources.prefix(Self.resourcesPerRequest)))
-        send(request) { [self] result in
-            for found in reading.accept(result, "Configs", errorCode: { _ in .none })?.results ?? []
-            {
-                Self.add(found, to: reading)
-            }
-            readConfigs(resources.dropFirst(Self.resourcesPerRequest), into: reading, then: then)
+        request.unknownTaggedFields = taggedFields
+        let versions = taggedFields.isEmpty ? DescribeConfigsRequest.validVersions : 4...4
+        send(request, to: broker, versions: versions) { [self] result in
+            guard let response = result.value else { return then(result.map { _ in }) }
+            for found in response.results { receive(found) }
+            describeConfigs(
+                of: resources.dropFirst(Self.resourcesPerRequest), from: broker,
+                taggedFields: taggedFields, receive: receive, then: then)
         }
     }
 
@@ -194,24 +215,33 @@ extension SourceCluster {
     }
 
     private func readAcls(into reading: Reading, then: @escaping () -> Void) {
+        describeAcls { result in
+            let acls = reading.accept(result, "ACLs", errorCode: { _ in .none }) ?? []
+            reading.records += acls.map { .accessControlEntry($0) }
+            then()
+        }
+    }
+
+    /// Reads all ACLs. The records have no IDs.
+    package func describeAcls(then: @escaping LoopAdmin.Completion<[AccessControlEntryRecord]>) {
         let request = DescribeAclsRequest(
             resourceTypeFilter: AclResourceType.any.rawValue, resourceNameFilter: nil,
             patternTypeFilter: PatternType.any.rawValue, principalFilter: nil, hostFilter: nil,
             operation: AclOperation.any.rawValue, permissionType: AclPermissionType.any.rawValue)
         send(request) { result in
-            for resource in reading.accept(result, "ACLs", errorCode: \.errorCode)?.resources ?? []
-            {
-                reading.records += resource.acls.map {
-                    .accessControlEntry(
-                        AccessControlEntryRecord(
-                            resourceType: resource.resourceType,
-                            resourceName: resource.resourceName,
-                            patternType: resource.patternType, principal: $0.principal,
-                            host: $0.host,
-                            operation: $0.operation, permissionType: $0.permissionType))
-                }
-            }
-            then()
+            then(
+                result.flatMap { $0.errorCode.result($0.resources) }.map { resources in
+                    resources.flatMap { resource in
+                        resource.acls.map {
+                            AccessControlEntryRecord(
+                                resourceType: resource.resourceType,
+                                resourceName: resource.resourceName,
+                                patternType: resource.patternType, principal: $0.principal,
+                                host: $0.host, operation: $0.operation,
+                                permissionType: $0.permissionType)
+                        }
+                    }
+                })
         }
     }
 

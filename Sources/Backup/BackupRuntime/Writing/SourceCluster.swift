@@ -246,6 +246,39 @@ package final class SourceCluster {
         }
     }
 
+    /// Finds out for each partition whether its leader has the state of a transactional producer (KIP-664).
+    package func findTransactions(
+        in partitions: [TopicPartition], of topology: ClusterTopology,
+        then: @escaping (PartitionResults<Bool>) -> Void
+    ) {
+        var results = PartitionResults<Bool>()
+        gather(byLeader(partitions, topology) { $0 }) { (group, done: @escaping (Bool) -> Void) in
+            let request = DescribeProducersRequest(
+                topics: group.topics.map {
+                    .init(name: $0[0].topic, partitionIndexes: $0.map(\.partition))
+                })
+            send(request, to: .node(group.leader)) { result in
+                if let error = result.error {
+                    results.fail("Broker \(group.leader.rawValue)", error)
+                }
+                for topic in result.value?.topics ?? [] {
+                    for found in topic.partitions {
+                        let partition = TopicPartition(topic.name, found.partitionIndex)
+                        if found.errorCode != .none {
+                            results.fail("The producers of \(partition)", found.errorCode)
+                        }
+                        results.values[partition] = found.activeProducers.contains {
+                            $0.coordinatorEpoch >= 0 || $0.currentTxnStartOffset >= 0
+                        }
+                    }
+                }
+                done(true)
+            }
+        } then: { _ in
+            then(results)
+        }
+    }
+
     // MARK: Records
 
     /// Sends one Fetch request to each leader. The total size of the responses is about `bytesMax` bytes at most, but a

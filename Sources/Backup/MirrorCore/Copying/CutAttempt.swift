@@ -17,17 +17,21 @@ package struct CutAttempt {
         package let committedEnd: Offset
         let maxProducerID: Int64
         let runs: [TransactionRun]
+        let dataEnd: Offset
+        let hasTransactions: Bool
 
         /// Creates the progress of a log that the coordinator reads without storing it.
         package init(_ copy: PartitionCopy) {
             (generation, position, committedEnd) = (copy.generation, copy.position, copy.position)
             (maxProducerID, runs) = (copy.maxProducerID.rawValue, copy.runs)
+            (dataEnd, hasTransactions) = (copy.dataEnd, copy.hasTransactions)
         }
 
         package init(_ report: ClusterMirrorReport.Partition) {
             generation = report.generation < 0 ? nil : report.generation
             (position, committedEnd) = (Offset(report.logEndOffset), Offset(report.highWatermark))
             maxProducerID = report.maxProducerID
+            (dataEnd, hasTransactions) = (Offset(report.dataEndOffset), report.hasTransactions)
             runs = report.runs.map { reported in
                 var run = TransactionRun(
                     of: ProducerID(reported.producerID), epoch: reported.producerEpoch,
@@ -49,6 +53,10 @@ package struct CutAttempt {
         /// The partitions in which a transaction is open at the end of the cut.
         package var partitionsWithOpenTransactions: Set<TopicPartition> = []
         package var maxProducerID: Int64 = -1
+        /// The end of the last copied data batch of each partition, which can lie beyond the cut.
+        var dataEnds: [TopicPartition: Offset] = [:]
+        /// The topics that have batches of a transactional producer.
+        var transactionalTopics: Set<Identifier> = []
     }
 
     package enum SearchResult {
@@ -117,6 +125,10 @@ package struct CutAttempt {
             guard partition.topic != TopicSelection.offsetsTopic else {
                 cut.includedOffsetRuns[partition] = included
                 continue
+            }
+            cut.dataEnds[partition] = progress[partition]?.dataEnd
+            if progress[partition]?.hasTransactions == true {
+                cut.transactionalTopics.insert(partition.topic)
             }
             let open = (progress[partition]?.runs ?? []).filter {
                 $0.offsets.lowerBound < end && $0.markerOffset ?? end >= end

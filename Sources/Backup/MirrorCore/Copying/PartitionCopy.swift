@@ -16,16 +16,34 @@ package struct PartitionCopy {
         package var lastBatch: RecordBatchHeader?
         package var openRuns: [TransactionRun] = []
         package var maxProducerID = ProducerID.none
+        package var hasTransactions = false
+        /// True if an earlier copy has appended offset gaps, and may not have finished its `TombstoneCheck`.
+        package var hasUncheckedGaps = false
 
         package init() {}
     }
 
+    /// The source's response for one partition.
+    package struct Response {
+        package var records: SharedBytes
+        package var highWatermark: Offset
+        package var logStartOffset = Offset.zero
+        package var lastStableOffset = Offset.none
+        /// The time at which the source read its log, which can be long before a frozen process receives the response.
+        package var time: Timestamp
+
+        package init(_ records: SharedBytes, highWatermark: Offset, time: Timestamp) {
+            (self.records, self.highWatermark, self.time) = (records, highWatermark, time)
+        }
+    }
+
     /// The properties of the topic that decide whether a gap in the source's offsets is acceptable.
     package struct GapRules {
-        /// The source topic's `delete.retention.ms`.
+        /// The topic's `delete.retention.ms`.
         package var tombstoneRetention: Duration
         /// True while no failover can depend on the copied records, because the topic has no cut yet.
         package var isInitialCopy: Bool
+        /// True if the local log has no record that a missed tombstone could delete.
         package var isLogEmpty: Bool
 
         package init(tombstoneRetention: Duration, isInitialCopy: Bool, isLogEmpty: Bool) {
@@ -38,10 +56,15 @@ package struct PartitionCopy {
     package struct Append {
         package var batches: [SharedBytes] = []
         package var recordCount = 0
+        /// True if compaction has removed records from the range of these batches.
+        package var hasGaps = false
     }
 
     /// The largest number of finished transactions that a copy keeps for one attempt to find a cut.
     static let runsMax = 20_000
+    /// The longest lag for which the copy relies on `delete.retention.ms`. During a longer lag, that config may have
+    /// been lowered and raised again.
+    private static let trustedLagMax = Duration.seconds(2)
 
     package let partition: TopicPartition
     /// The reason why the copy cannot continue without the operator's decision.
@@ -50,9 +73,18 @@ package struct PartitionCopy {
     package private(set) var warning: String?
     /// The source's high watermark in the latest response.
     package private(set) var sourceEnd: Offset?
+    /// The source's log start offset in the latest response.
+    package private(set) var sourceStart = Offset.zero
     /// The latest time at which the source had no record beyond the present end of the copy.
     package private(set) var caughtUpTime: Timestamp
     package private(set) var maxProducerID: ProducerID
+    /// True if the log has records of a transaction.
+    package private(set) var hasTransactions: Bool
+    /// An offset from which on the log has only transaction markers.
+    package private(set) var dataEnd: Offset
+    /// The check that must pass before a cut may include the offset gaps that the copy has read, or nil. The caller
+    /// fetches and compares the records of the check, and then calls `concludeCheck()`.
+    package var check: TombstoneCheck?
     /// The offset of the last fetch, if that fetch failed with OFFSET_OUT_OF_RANGE. The caller must then look up the
     /// source's log start offset.
     package private(set) var outOfRangeOffset: Offset?
@@ -78,6 +110,8 @@ package struct PartitionCopy {
             partition, progress: progress, lastBatch: last?.hasAllRecords == true ? last : nil)
         (self.partition, self.caughtUpTime) = (partition, caughtUpTime)
         (maxProducerID, attemptNumber) = (end.maxProducerID, Int64(seed >> 2))
+        (hasTransactions, dataEnd) = (end.hasTransactions, end.offset)
+        if end.hasUncheckedGaps { check = TombstoneCheck(below: end.offset) }
     }
 
     package var position: Offset { tracker.progress.position }
@@ -86,9 +120,11 @@ package struct PartitionCopy {
     // MARK: Cuts
 
     /// A number that changes whenever the current attempt to find a cut can no longer rely on `runs`. It is nil if the
-    /// copy has not been compared with the source's log yet, has failed, or is skipping deleted records.
+    /// copy has not been compared with the source's log yet, has failed, is skipping deleted records, or has not
+    /// finished its `check`.
     package var generation: Int64? {
-        tracker.confirmedEpoch == nil || failure != nil || beforeSkip != nil ? nil : attemptNumber
+        tracker.confirmedEpoch == nil || failure != nil || beforeSkip != nil || check != nil
+            ? nil : attemptNumber
     }
 
     /// The open transactions, and the transactions that have ended since `beginAttempt()`.
@@ -143,10 +179,8 @@ package struct PartitionCopy {
                 "The source deleted the offsets \(position.rawValue) to \(start.rawValue - 1) before "
                 + "they were copied."
             let isExpected = partition.topic.isRepartitionTopic
-            guard rules.isInitialCopy || rules.isLogEmpty || isExpected else {
-                return failure = message
-            }
-            if !isExpected, !rules.isInitialCopy || !rules.isLogEmpty { warning = message }
+            guard rules.isInitialCopy || isExpected else { return failure = message }
+            if !isExpected, !rules.isLogEmpty { warning = message }
             beforeSkip = beforeSkip ?? tracker.progress
             attemptNumber += 1
         }
@@ -157,10 +191,10 @@ package struct PartitionCopy {
     ///
     /// - Throws: An error if a batch is corrupt. The copy is then unchanged, and the fetch can be repeated.
     package mutating func receive(
-        _ records: SharedBytes, highWatermark: Offset, of fetch: BackupSession.Fetch,
-        rules: GapRules, now: Timestamp
+        _ response: Response, of fetch: BackupSession.Fetch, rules: GapRules, now: Timestamp
     ) throws(BackupError) -> Append {
-        sourceEnd = highWatermark
+        let (records, highWatermark) = (response.records, response.highWatermark)
+        (sourceStart, sourceEnd) = (response.logStartOffset, highWatermark)
         var isCompacted = false
         if let offset = tracker.comparisonOffset(in: fetch.leaderEpoch) {
             guard offset == fetch.offset else { return Append() }
@@ -177,12 +211,16 @@ package struct PartitionCopy {
         }
         let (start, read) = (position, try tracker.read(records))
         tracker.confirmedEpoch = fetch.leaderEpoch
-        if read.hasGaps || isCompacted { checkGap(at: start, rules: rules, now: now) }
+        // The record that has replaced a removed record may lie beyond the cut of the current attempt.
+        if read.hasGaps || isCompacted { attemptNumber += 1 }
+        if read.hasGaps { noteGap(in: response, rules: rules, now: now) }
+        check?.skip(to: response.logStartOffset)
+        if check != nil { checkMarkers(with: response) }
         if tracker.runs.count > Self.runsMax {
             tracker.releaseChanges()
             attemptNumber += 1
         }
-        var append = Append(recordCount: read.recordCount)
+        var append = Append(recordCount: read.recordCount, hasGaps: read.hasGaps)
         if let skipped = beforeSkip, !read.batches.isEmpty || highWatermark == start {
             append.batches = bridge(from: skipped, to: start, before: read.batches, now: now)
             beforeSkip = nil
@@ -190,22 +228,50 @@ package struct PartitionCopy {
         guard failure == nil else { return Append() }
         if !read.batches.isEmpty { append.batches.append(read.batches) }
         maxProducerID = max(maxProducerID, read.maxProducerID)
-        updateCaughtUpTime(highWatermark: highWatermark, now: now)
+        (hasTransactions, dataEnd) = (
+            hasTransactions || read.hasTransactions, max(dataEnd, read.dataEnd)
+        )
+        updateCaughtUpTime(highWatermark: highWatermark, now: response.time)
         return append
     }
 
+    // MARK: Compaction
+
     /// Handles an offset gap that compaction has left in the source. A tombstone or a transaction marker that was
     /// written after `caughtUpTime` stays in the source's log for `delete.retention.ms`. A copy with a smaller lag has
-    /// therefore missed no tombstone and no marker.
-    private mutating func checkGap(at offset: Offset, rules: GapRules, now: Timestamp) {
-        // The record that has replaced a removed record may lie beyond the cut of the current attempt.
-        attemptNumber += 1
-        guard !rules.isLogEmpty, now - caughtUpTime >= rules.tombstoneRetention else { return }
-        let message =
-            "The source has compacted records after offset \(offset.rawValue) while the copy lagged "
-            + "by more than delete.retention.ms. The copy may lack tombstones or transaction markers."
-        if rules.isInitialCopy { warning = message } else { failure = message }
+    /// therefore missed no tombstone and no marker. Any other copy must start a check.
+    private mutating func noteGap(in response: Response, rules: GapRules, now: Timestamp) {
+        check?.extendSearch(to: response.highWatermark)
+        let trustedLag = min(rules.tombstoneRetention, Self.trustedLagMax)
+        guard !rules.isLogEmpty, now - caughtUpTime >= trustedLag else { return }
+        check = TombstoneCheck(below: position)
     }
+
+    /// Fails the copy if a transaction is still open at the source's high watermark, although the source has ended it.
+    private mutating func checkMarkers(with response: Response) {
+        let stable = response.lastStableOffset
+        // The last stable offset is never below the log start offset, even if an open transaction began earlier.
+        guard position >= response.highWatermark, stable > response.logStartOffset,
+            let run = tracker.progress.openRuns.first(where: { $0.offsets.lowerBound < stable })
+        else { return }
+        failure =
+            "The source's compaction has removed the marker of the transaction at offset "
+            + "\(run.offsets.lowerBound.rawValue) before that marker was copied."
+    }
+
+    /// Ends the check if it has a result, and fails the copy if the local log lacks a tombstone.
+    package mutating func concludeCheck() {
+        switch check?.conclude() {
+        case .pending, nil: break
+        case .passed: check = nil
+        case .missed(let offset):
+            failure =
+                "The source has deleted the key of the record at offset \(offset.rawValue), and its "
+                + "compaction has removed the tombstone before that tombstone was copied."
+        }
+    }
+
+    // MARK: Deleted records
 
     /// Returns the batches that bridge the gap between the local log's end and the source's log start offset.
     ///

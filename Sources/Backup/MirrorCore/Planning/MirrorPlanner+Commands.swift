@@ -42,9 +42,16 @@ extension MirrorPlanner {
         if let name = included.literals.subtracting(names + [SchemaIDs.topic]).sorted().first {
             throw MirrorError("The source has no topic \(name), or denies DESCRIBE on that topic.")
         }
+        let earlier = try NamePatterns(exclusions(remainingAfter: command))
         return names.filter {
             !$0.text.hasPrefix("__") && included.matches($0) && !excluded.matches($0)
+                && (included.literals.contains($0) || !earlier.matches($0))
         }.sorted()
+    }
+
+    /// Returns the mirror's exclusions without the patterns that a `--start` command repeats in `--topics`.
+    private func exclusions(remainingAfter command: ClusterMirrorCommand) -> [String] {
+        mirror.definition.excludedTopics.filter { !command.topics.contains($0) }
     }
 
     /// Returns the change that starts to mirror topics, and adds the command's patterns to the mirror.
@@ -79,9 +86,9 @@ extension MirrorPlanner {
         definition.includedTopics += command.topics.filter {
             !mirror.definition.includedTopics.contains($0)
         }
-        definition.excludedTopics += command.excludedTopics.filter {
-            !mirror.definition.excludedTopics.contains($0)
-        }
+        let remaining = exclusions(remainingAfter: command)
+        definition.excludedTopics =
+            remaining + command.excludedTopics.filter { !remaining.contains($0) }
         _ = try MirrorSettings(definition)
         var result = change(changes)
         result.definition = definition.encoded()
@@ -90,14 +97,15 @@ extension MirrorPlanner {
 
     /// Returns the change that creates a topic which the mirror's patterns select and the destination lacks.
     ///
-    /// The topic was empty at the newest cut, so it is part of that cut, and no later cut may omit it. A running
-    /// application may already have written to the topic in a transaction.
-    package func discover(_ candidate: Candidate, defaultReplicationFactor: Int, now: Timestamp)
-        throws(MirrorError) -> ClusterMirrorChange
-    {
+    /// - Parameter isNew: True if the source has created the topic after the newest cut. The topic was then empty at
+    ///   that cut, so it is part of that cut, and no later cut may omit it. A running application may already have
+    ///   written to the topic in a transaction.
+    package func discover(
+        _ candidate: Candidate, isNew: Bool = true, defaultReplicationFactor: Int, now: Timestamp
+    ) throws(MirrorError) -> ClusterMirrorChange {
         try checkCycle(candidate)
         var state = initialState(of: candidate, now: now)
-        state.isInCut = mirror.topics.contains(where: \.state.isInCut)
+        state.isInCut = isNew && mirror.topics.contains(where: \.state.isInCut)
         return change([create(candidate, state, defaultReplicationFactor)])
     }
 
@@ -155,10 +163,13 @@ extension MirrorPlanner {
         var state = initialState(of: candidate, now: now)
         if let origin = candidate.configs.mirrorState, origin.phase == .stopped,
             origin.sourceClusterID == clusterID, origin.sourceTopicID == topic.id.uuid,
-            origin.isWellFormed, origin.failoverEpoch > ownState?.failoverEpoch ?? -1
+            origin.isWellFormed, origin.failoverEpoch > ownState?.failoverEpoch ?? -1,
+            !origin.hasFailedOverUncopied
         {
             let unlimited = MirroredTopicState.PartitionCut.unlimited
             (state.phase, state.cutTimeMs) = (.logAlignment, max(origin.cutTimeMs, 0))
+            // After a switch, this cluster has no divergent output, so its group offsets remain valid.
+            if !origin.wasSwitched { state.failbackTimeMs = now.rawValue }
             for index in state.partitions.indices {
                 // Kafka Streams may have deleted records of a repartition topic that the source has not processed yet.
                 let isShared = index < origin.partitions.count && !name.isRepartitionTopic
@@ -180,6 +191,11 @@ extension MirrorPlanner {
                         || candidate.configs.mirrorState != nil && ownState != nil
                     ? "has failed over to this cluster, and has newer data than the source"
                     : "already has other data in this cluster"
+                guard candidate.configs.mirrorState?.hasFailedOverUncopied != true else {
+                    throw MirrorError(
+                        "Topic \(name) has failed over before its first copy was complete, so a failback "
+                            + "would set aside all of its records in this cluster. \(remedy)")
+                }
                 throw MirrorError("Topic \(name) \(cause). \(remedy)")
             }
             state.phase = .logTruncation
@@ -225,24 +241,75 @@ extension MirrorPlanner {
 
     /// Returns the warnings of a command that stops or switches `topics`.
     package func warnings(of action: ClusterMirrorAction, for topics: [MirroredTopic]) -> [String] {
-        if action == .stop { return [differingCuts(of: topics)].compactMap { $0 } }
+        guard action == .stop || action == .switchOver else { return [] }
+        let warnings = [
+            splitTransactions(by: topics), action == .stop ? differingCuts(of: topics) : nil,
+        ]
+        .compactMap { $0 }
         guard action == .switchOver, let schemas = schemas(remainingAfter: topics) else {
-            return []
+            return warnings
         }
-        return [
+        return warnings + [
             "Topic \(schemas.name) still follows the source, so a schema registry of this cluster accepts no "
                 + "new schemas. Switch that topic too when the source's registry is no longer needed."
         ]
     }
 
-    /// Returns a warning if a failover of `topics` would not end all of these topics at the same cut.
-    func differingCuts(of topics: [MirroredTopic]) -> String? {
+    /// Returns a warning if topics with transactions are both among `topics` and among the topics that stay mirrored.
+    private func splitTransactions(by topics: [MirroredTopic]) -> String? {
+        let ids = Set(topics.map(\.id))
+        let transactional = mirror.topics.filter {
+            $0.state.hasTransactions && !$0.state.phase.isDetached
+        }
+        guard transactional.contains(where: { ids.contains($0.id) }),
+            let other = transactional.first(where: { !ids.contains($0.id) })
+        else { return nil }
+        return
+            "Topic \(other.name) has transactions and stays mirrored. A transaction that spans that topic "
+            + "and a selected topic can be incomplete."
+    }
+
+    /// Throws if a `--switch` command selects a topic of the source that the mirror should copy but does not have.
+    package func checkSwitch(_ command: ClusterMirrorCommand, sourceTopics: [Identifier])
+        throws(MirrorError)
+    {
+        let patterns = try NamePatterns(command.topics)
+        let missing = Set(sourceTopics).subtracting(mirror.topics.map(\.name))
+            .filter { patterns.matches($0) && settings.selects(topic: $0) }
+        guard let name = missing.min() else { return }
+        throw MirrorError(
+            "The switch would leave topic \(name) behind, because that topic of the source is not mirrored. "
+                + "--describe shows the cause. Correct the cause, or exclude the topic.")
+    }
+
+    /// Returns the reason why the failover of a topic whose cut is older than the newest cut is incomplete, or an empty
+    /// string if no transaction and no first copy is affected.
+    private func failure(ofOmitted state: MirroredTopicState) -> String {
+        if state.hasTransactions {
+            return
+                "The topic has failed over at an older cut than the other topics. Its transactions after "
+                + "that cut can be incomplete."
+        }
+        let isOmitted = mirror.cutTime ?? .none > Timestamp(state.cutTimeMs)
+        guard isOmitted, !state.hasCut, !state.partitions.contains(where: \.keepsOwnRecords) else {
+            return ""
+        }
+        return "The topic had not caught up with the source, so its copied records are set aside."
+    }
+
+    /// Returns the topics whose cut is older than the newest cut among `topics`.
+    private func topicsWithOlderCuts(among topics: [MirroredTopic]) -> [MirroredTopic] {
         let mirrored = topics.filter { !$0.state.phase.isDetached }
         let times = mirrored.map(\.state).map {
             $0.hasCut || $0.isInCut ? mirror.cutTime(of: $0) : .none
         }
-        let behind = zip(mirrored, times).filter { [newest = times.max()] in $1 != newest }
-        guard let first = behind.first?.0 else { return nil }
+        return zip(mirrored, times).filter { [newest = times.max()] in $1 != newest }.map(\.0)
+    }
+
+    /// Returns a warning if a failover of `topics` would not end all of these topics at the same cut.
+    func differingCuts(of topics: [MirroredTopic]) -> String? {
+        let behind = topicsWithOlderCuts(among: topics)
+        guard let first = behind.first else { return nil }
         let others = behind.count > 1 ? " and \(behind.count - 1) other topic(s)" : ""
         return
             "The newest cut omits topic \(first.name) (\(first.state.phase.name))\(others). After a "
@@ -260,6 +327,7 @@ extension MirrorPlanner {
     ) throws(MirrorError) -> ClusterMirrorChange {
         var changes: [TopicChange] = []
         let isAllDetached = topics.allSatisfy(\.state.phase.isDetached)
+        let behind = Set(action == .stop ? topicsWithOlderCuts(among: topics).map(\.id) : [])
         for var topic in topics {
             let phase = topic.state.phase
             // A pattern may also match topics that have failed over earlier.
@@ -276,7 +344,14 @@ extension MirrorPlanner {
                     topic.state.replacedConfigs = fenced[topic.name]?.configsBeforeFence ?? []
                 }
             }
-            changes.append(change(topic, to: next))
+            let cause = behind.contains(topic.id) ? failure(ofOmitted: topic.state) : ""
+            // A topic in its first copy keeps no record. See `hasFailedOverUncopied`.
+            if next == .stopping, !topic.state.hasCut, !topic.state.isInCut,
+                topic.state.partitions.allSatisfy({ $0.endOffset == 0 && $0.sharedEndOffset == 0 })
+            {
+                topic.state.cutTimeMs = -1
+            }
+            changes.append(change(topic, to: next, failure: cause))
         }
         guard action == .stop else { return change(changes) }
         var result = change(changes, detaching: topics)
@@ -295,7 +370,8 @@ extension MirrorPlanner {
         let phase = state.phase
         let isUnaligned = state.partitions.contains(where: \.keepsOwnRecords)
         switch action {
-        case .pause: return [.mirroring, .paused].contains(phase) ? .paused : nil
+        case .pause:
+            return [.mirroring, .paused, .failed].contains(phase) && !isUnaligned ? .paused : nil
         case .resume where phase == .logAlignment || phase == .logTruncation: return phase
         case .resume: return phase.isDetached ? nil : isUnaligned ? .logAlignment : .mirroring
         case .stop: return phase.isDetached ? phase : .stopping
@@ -303,5 +379,12 @@ extension MirrorPlanner {
         case .switchOver: return phase.isCopying || phase == .paused ? .switching : nil
         case .describe, .create, .alter, .delete, .start, .verifySwitch: return nil
         }
+    }
+}
+
+extension MirroredTopicState {
+    /// True if the topic has failed over during its first copy, and therefore shares no record with its source.
+    fileprivate var hasFailedOverUncopied: Bool {
+        phase == .stopped && cutTimeMs < 0 && partitions.allSatisfy { $0.endOffset == 0 }
     }
 }

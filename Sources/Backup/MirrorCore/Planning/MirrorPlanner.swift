@@ -31,8 +31,8 @@ package struct MirrorPlanner {
         )
     }
 
-    /// Returns a change of the mirror's topics. The change also removes the mirror's patterns if it detaches the last
-    /// topic, so that a source that returns after a failover adds no topics.
+    /// Returns a change of the mirror's topics. The change also removes the patterns of the included topics if it
+    /// detaches the last topic, so that a source that returns after a failover adds no topics.
     func change(_ topics: [TopicChange], detaching detached: [MirroredTopic] = [])
         -> ClusterMirrorChange
     {
@@ -43,7 +43,7 @@ package struct MirrorPlanner {
             mirror.topics.allSatisfy({ $0.state.phase.isDetached || ids.contains($0.id) })
         {
             var definition = mirror.definition
-            (definition.includedTopics, definition.excludedTopics) = ([], [])
+            definition.includedTopics = []
             change.definition = definition.encoded()
         }
         return change
@@ -130,7 +130,7 @@ package struct MirrorPlanner {
     private func finishFailover(of topic: MirroredTopic, _ reports: [ClusterMirrorReport.Partition])
         -> TopicChange
     {
-        var (topic, failure) = (topic, "")
+        var (topic, failure) = (topic, topic.state.failure)
         // A cancelled failback is not a failover. The topic lacks the source's newer records, so the failback may be
         // started again, and the source must not fail back from this topic.
         if topic.state.partitions.contains(where: \.keepsOwnRecords) {
@@ -239,35 +239,43 @@ package struct MirrorPlanner {
         let names = Set(mirror.topics.map(\.name))
         return acls.filter { acl in
             let isPrefix = acl.patternType == PatternType.prefixed.rawValue
+            // A pattern of an unknown type may match any name.
+            let isUnknown = !isPrefix && acl.patternType != PatternType.literal.rawValue
             if acl.resourceType == AclResourceType.topic.rawValue {
                 return isPrefix
                     ? names.contains { $0.text.hasPrefix(acl.resourceName.text) }
-                    : acl.resourceName == "*" || names.contains(acl.resourceName)
+                    : isUnknown || acl.resourceName == "*" || names.contains(acl.resourceName)
             }
             if acl.resourceType == AclResourceType.group.rawValue {
-                return isPrefix || acl.resourceName == "*"
+                return isPrefix || isUnknown || acl.resourceName == "*"
                     || settings.selects(group: acl.resourceName)
             }
             return acl.resourceType == AclResourceType.transactionalID.rawValue
         }
     }
 
-    /// Returns the change that gives the mirror these ACLs, or nil if the cluster has exactly these ACLs already.
-    package func follow(acls: [ClusterMirrorChange.Acl]) -> ClusterMirrorChange? {
-        let wanted = Set(
-            acls.compactMap {
-                AclBinding(
-                    kind: $0.resourceType, name: $0.resourceName, pattern: $0.patternType,
-                    principal: $0.principal, host: $0.host, operation: $0.operation,
-                    permission: $0.permissionType)
-            })
+    /// Returns the ALLOW rules that this cluster cannot represent. The mirror omits these rules with a warning, because
+    /// the remaining rules grant less than the source's rules.
+    package static func omittedAcls(among acls: [ClusterMirrorChange.Acl])
+        -> [ClusterMirrorChange.Acl]
+    {
+        acls.filter { $0.binding == nil && $0.permissionType == AclPermissionType.allow.rawValue }
+    }
+
+    /// Returns the change that gives the mirror these ACLs, or nil if the cluster has exactly these ACLs already. The
+    /// controller rejects the change if an ACL that may deny access has an unknown code.
+    package func follow(acls all: [ClusterMirrorChange.Acl]) -> ClusterMirrorChange? {
+        let acls = all.filter { Self.omittedAcls(among: [$0]).isEmpty }
+        let wanted = Set(acls.compactMap(\.binding))
         let ownIDs = Set(image.mirroredAclIDs(ofMirror: mirror.name))
         var (missing, hasObsolete) = (wanted, false)
         image.forEachAcl { id, rule in
             missing.remove(rule)
             hasObsolete = hasObsolete || ownIDs.contains(id) && !wanted.contains(rule)
         }
-        guard hasObsolete || !missing.isEmpty else { return nil }
+        guard hasObsolete || !missing.isEmpty || acls.contains(where: { $0.binding == nil }) else {
+            return nil
+        }
         var result = change([])
         result.acls = acls
         return result
@@ -278,6 +286,18 @@ package struct MirrorPlanner {
         mirror.topics.filter {
             !$0.state.replacedConfigs.isEmpty && $0.state.phase != .switching
                 && !$0.state.phase.isDetached
+        }
+    }
+
+    /// Returns a problem for each source topic that has the read-only configs of a switch, although this mirror will
+    /// not restore its configs. The topic's state may have been deleted during the switch.
+    package func problems(withFencesOf configs: [Identifier: SourceTopicConfigs]) -> [String] {
+        mirror.topics.filter {
+            $0.state.phase == .mirroring && $0.state.replacedConfigs.isEmpty
+                && configs[$0.name]?.isFenced == true
+        }.map {
+            "The source's topic \($0.name) is read-only because of an earlier switch. Repeat the switch, or "
+                + "delete max.message.bytes and compression.type from that topic in the source."
         }
     }
 
@@ -300,7 +320,8 @@ package struct MirrorPlanner {
             || Timestamp(change.cutTimeMs) - (mirror.cutTime ?? Timestamp(0)) >= .seconds(60)
     }
 
-    /// Returns the change that stores a cut of `topics`, or nil if the cut lies before the stored cut.
+    /// Returns the change that stores a cut of `topics`, or nil if the cut lies before the stored cut, or if it omits
+    /// a topic that it must include.
     ///
     /// - Parameters:
     ///   - time: A time before the first sweep.
@@ -323,6 +344,7 @@ package struct MirrorPlanner {
                 state.partitions[index] = new
             }
             (state.hasCut, state.isInCut) = (true, true)
+            if cut.transactionalTopics.contains(topic.name) { state.hasTransactions = true }
             if state.partitions != topic.state.partitions || !topic.state.hasCut {
                 state.maxProducerID = max(state.maxProducerID, cut.maxProducerID)
             }
@@ -339,9 +361,9 @@ package struct MirrorPlanner {
                     name: topic.name, topicID: topic.id.uuid, state: state.encoded(),
                     groupOffsets: hasNewGroups ? groups.encoded() : nil))
         }
-        guard mirror.topics.allSatisfy({ !$0.state.isInCut || included.contains($0.id) }) else {
-            return nil
-        }
+        guard mirror.topics.allSatisfy({ !$0.state.isInCut || included.contains($0.id) }),
+            obstacle(toCutOf: topics) == nil
+        else { return nil }
         var result = change(changes, detaching: detached)
         (result.cutTimeMs, result.hasExactOffsets) = (max(time.rawValue, 0), offsets.isExact)
         return result

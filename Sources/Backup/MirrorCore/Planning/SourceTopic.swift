@@ -49,11 +49,6 @@ package struct SourceTopicConfigs: Equatable, Sendable {
             .init(name: $0, value: ownNames.contains($0) && !isFenced ? values[$0] : nil)
         }
     }
-
-    /// The value of `delete.retention.ms`, or nil if the source has not returned it.
-    package var tombstoneRetention: Duration? {
-        values["delete.retention.ms"].flatMap { Int64($0) }.map { .milliseconds(min($0, 1 << 40)) }
-    }
 }
 
 /// The progress of a mirror's partitions, as their current leaders have reported it.

@@ -130,12 +130,53 @@ extension Partition {
     /// these offsets.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
-        // In the other phases, an offset gap beyond `offset` was copied from the source, and affects no earlier record.
+        // A replica that was absent during the phase `logTruncation` removes its divergent records when it returns. In
+        // any other truncation, an offset gap beyond `offset` was copied from the source and affects no earlier record.
+        let isFailback =
+            mirror.topic.phase == .logTruncation
+            || offset.rawValue <= mirror.cut.sharedEndOffset && !isElectable
         let isCompacted =
-            log.cleanedUpTo > offset
-            || mirror.topic.phase == .logTruncation && log.isCompacted(from: offset)
+            log.cleanedUpTo > offset || isFailback && mayHaveCopiedCompaction(beyond: offset)
         if isCompacted { return min(offset, log.logStartOffset) }
         return isMirrored || precedesFailover ? offset : max(offset, log.logStartOffset)
+    }
+
+    /// Returns true if the log may have been copied from a replica whose compaction had passed `offset`. Such a copy
+    /// does not show how far the compaction had come, so every copied gap counts if data batches follow `offset`.
+    private func mayHaveCopiedCompaction(beyond offset: Offset) -> Bool {
+        log.isCompacted(from: offset)
+            || settings.cleaning != nil && log.copiedGapEnd > log.logStartOffset
+                && !hasOnlyMarkers(from: offset)
+    }
+
+    /// Returns the impact of removing the committed batches from `offset` on. A switch removes only the markers of
+    /// transactions that have no records, and therefore loses nothing.
+    func impactOfRemovingCommitted(from offset: Offset) -> SetAsideImpact {
+        (isMirrored || precedesFailover) && hasOnlyMarkers(from: offset) ? .noLoss : .committed
+    }
+
+    /// Returns true if the log has only transaction markers from `offset` on. Returns false if these batches cannot be
+    /// read, or if they are larger than 1 MiB.
+    private func hasOnlyMarkers(from offset: Offset) -> Bool {
+        var (position, remainingBytes) = (offset, 1 << 20)
+        do throws(LogError) {
+            while position < log.logEndOffset {
+                let slice = try log.read(
+                    from: position, upTo: log.logEndOffset, maxBytes: remainingBytes,
+                    minOneBatch: false)
+                let start = position
+                var batches = slice.batches
+                while let header = try batches.next()?.header {
+                    guard header.isControl else { return false }
+                    position = header.nextOffset
+                }
+                guard position > start else { return false }
+                remainingBytes -= slice.count
+            }
+            return true
+        } catch {
+            return false
+        }
     }
 
     /// Returns the end of the batch that contains the last offset of the cut. A cut ends inside a batch if a
@@ -167,7 +208,8 @@ extension Partition {
                 return becomeLeader(assigned, isFromResponse: false)
             }
             let target = truncationTarget(removingFrom: end)
-            let removal = Removal(reason: .truncation, impact: .committed, offset: target)
+            let impact = impactOfRemovingCommitted(from: target)
+            let removal = Removal(reason: .truncation, impact: impact, offset: target)
             try setAside(removal) { [self] destination throws(LogError) in
                 try log.truncate(
                     to: target, now: context.loop.wallTime, movingSegmentsTo: destination)

@@ -79,7 +79,7 @@ extension Partition {
     }
 
     /// True if this replica is in the ISR or the ELR, according to this broker's metadata.
-    private var isElectable: Bool {
+    var isElectable: Bool {
         assigned.inSyncReplicas.contains(context.nodeID)
             || context.image.partition(key)?.eligibleLeaderReplicas.contains(context.nodeID) == true
     }

@@ -49,7 +49,7 @@ extension Partition {
         {
         case .uncommitted: return nil
         case .possiblyCommitted: return .possiblyCommitted
-        case .committed: return .committed
+        case .committed: return impactOfRemovingCommitted(from: offset)
         }
     }
 

@@ -73,6 +73,11 @@ struct MirrorOperation {
             output.line("This was a dry run. Nothing has changed.")
         } else {
             for line in MirrorOutput.cuts(of: topics, before: preview) { output.line(line) }
+            if topics.contains(where: { $0.name.text.hasSuffix("-changelog") }) {
+                output.line(
+                    "Delete the state directories of the Kafka Streams applications before you start "
+                        + "them, because a local store can be newer than the cut.")
+            }
             output.line("The topics are writable. Point the clients at this cluster.")
         }
         return reportFailures(of: topics)

@@ -1,0 +1,70 @@
+package import Metadata
+package import Model
+internal import InternalRecords
+
+/// The state machine that decides whether a cut has all records of the topics in the phase `switching`.
+///
+/// A read-only topic still receives transaction markers, because a transactional producer aborts its transaction after
+/// each rejected write and then tries again. The log end offsets of such a topic never stop growing. The last cut must
+/// therefore reach only the log end offsets that were read after the last data batch had arrived (decision 0472).
+package struct SwitchProgress {
+    /// The time for which the source's topics must have been read-only before the last cut begins. A Kafka broker
+    /// returns a new config shortly before its logs apply that config.
+    private static let fenceSettlingTime = Duration.seconds(1)
+    /// The time for which a source topic that is not read-only must have received no record before the last cut.
+    private static let quietTime = Duration.seconds(5)
+
+    /// The time since which the topics have been read-only and have received no data batch, or nil if a topic that
+    /// must be read-only is writable.
+    private var quietSince: Instant?
+    /// The end of the last data batch of each partition at the latest cut.
+    private var dataEnds: [TopicPartition: Offset] = [:]
+    /// The lowest log end offsets that the source has returned since the topics became quiet.
+    private var sourceEnds: [TopicPartition: Offset] = [:]
+
+    package init() {}
+
+    /// Records whether all source brokers have reported the read-only configs of the topics that need these configs.
+    package mutating func receive(isFenced: Bool, now: Instant) {
+        if isFenced {
+            quietSince = quietSince ?? now
+        } else {
+            (quietSince, sourceEnds) = (nil, [:])
+        }
+    }
+
+    /// Returns true if the caller must read the source's log end offsets before it searches for the next cut.
+    package func isQuiet(_ topics: [MirroredTopic], now: Instant) -> Bool {
+        let isWritable = topics.contains(where: \.state.areProducersStopped)
+        let time = isWritable ? Self.quietTime : Self.fenceSettlingTime
+        return quietSince.map { now - $0 >= time } ?? false
+    }
+
+    /// Records the source's log end offsets. The high watermarks would omit batches that are not replicated yet.
+    package mutating func receive(logEnds: [TopicPartition: Offset]) {
+        sourceEnds.merge(logEnds) { min($0, $1) }
+    }
+
+    /// Returns the reason why `cut` cannot be the last cut of `topics`, or nil if the switch can finish at that cut.
+    package mutating func obstacle(
+        to cut: CutAttempt.Cut, of topics: [MirroredTopic], now: Instant
+    ) -> String? {
+        let partitions = topics.flatMap(\.partitionNames)
+        let growing = partitions.first { dataEnds[$0] == nil || dataEnds[$0] != cut.dataEnds[$0] }
+        dataEnds = [:]
+        for partition in partitions { dataEnds[partition] = cut.dataEnds[partition] }
+        if growing != nil { (quietSince, sourceEnds) = (quietSince.map { _ in now }, [:]) }
+        if let partition = partitions.first(where: cut.partitionsWithOpenTransactions.contains) {
+            return "The switch waits for an open transaction in \(partition) to end or to time out."
+        }
+        let incomplete = partitions.first { partition in
+            guard let end = sourceEnds[partition] else { return true }
+            return cut.partitions[partition]?.endOffset ?? -1 < end.rawValue
+        }
+        return (growing ?? incomplete).map {
+            "The switch waits until the source receives no more records in \($0)."
+                + (topics.contains(where: \.state.areProducersStopped)
+                    ? " Stop the producers." : "")
+        }
+    }
+}

@@ -1,0 +1,107 @@
+internal import Bytes
+package import Model
+package import Records
+
+/// The check that a copy has missed no tombstone, after the copy has read offset gaps that compaction left in the
+/// source (decision 0471).
+///
+/// The check reads the local log and the source's log side by side. Compaction removes a committed value only if a
+/// later record has the same key. If the source lacks a value, and the local log has no later record with that key,
+/// the source has removed a tombstone before it was copied. The result does not depend on `delete.retention.ms`.
+package struct TombstoneCheck {
+    package enum Verdict: Equatable {
+        case pending
+        case passed
+        /// The source has deleted the key of the record at this offset, and the local log lacks the tombstone.
+        case missed(Offset)
+    }
+
+    /// The offset from which the next fetch must read the source's log.
+    package private(set) var position = Offset.zero
+    /// The end of the records whose tombstones may have been missed.
+    private let checkedEnd: Offset
+    /// The largest number of entries in `removed`. The check needs another pass for the further records.
+    private let keysMax: Int
+    /// The offset of each value that the source lacks and that no later local record has replaced yet, by the hash of
+    /// its key.
+    private var removed: [Int: Offset] = [:]
+    /// The end of the records that the current pass checks.
+    private var passEnd: Offset
+    /// The offset below which the source had the records that replace the values in `removed`.
+    private var searchEnd = Offset.zero
+    /// The offset of the value for which the previous pass has found no later record.
+    private var suspect: Offset?
+
+    package init(below end: Offset, keysMax: Int = 1 << 18) {
+        (checkedEnd, passEnd, self.keysMax) = (end, end, keysMax)
+    }
+
+    /// Records that compaction may have moved the last record of a key up to `highWatermark`.
+    mutating func extendSearch(to highWatermark: Offset) {
+        searchEnd = max(searchEnd, highWatermark)
+    }
+
+    /// Skips the records below a log start offset. The next cut deletes these records in the local log too.
+    package mutating func skip(to start: Offset) {
+        if start > position { (position, removed) = (start, [:]) }
+    }
+
+    /// Compares the records from `position` to `end`.
+    ///
+    /// - Parameters:
+    ///   - local: The committed data batches of the local log in that range.
+    ///   - source: The source's batches, which must cover that range.
+    ///   - highWatermark: The source's high watermark in the response that contained `source`.
+    package mutating func compare(
+        _ local: [RecordBatchView], with source: [RecordBatchView], upTo end: Offset,
+        highWatermark: Offset
+    ) throws(RecordBatchError) {
+        var remaining = source[...]
+        for batch in local {
+            remaining = remaining.drop { $0.nextOffset <= batch.baseOffset }
+            let counterparts = remaining.prefix { $0.baseOffset < batch.nextOffset }
+            let isKept = batch.baseOffset >= passEnd || counterparts.first?.crc == batch.crc
+            if isKept, removed.isEmpty { continue }
+            let kept = try isKept ? [] : Self.offsets(in: counterparts)
+            var cursor = try batch.records()
+            while let record = try cursor.next() {
+                guard record.offset >= position, let key = record.key?.hashValue else { continue }
+                removed[key] = nil
+                guard !isKept, record.offset < passEnd, record.value != nil,
+                    !kept.contains(record.offset)
+                else { continue }
+                if removed.count < keysMax {
+                    removed[key] = record.offset
+                    extendSearch(to: highWatermark)
+                } else {
+                    passEnd = record.offset
+                }
+            }
+        }
+        position = end
+    }
+
+    private static func offsets(in batches: ArraySlice<RecordBatchView>) throws(RecordBatchError)
+        -> Set<Offset>
+    {
+        var offsets: Set<Offset> = []
+        for batch in batches {
+            var cursor = try batch.records()
+            while let record = try cursor.next() { offsets.insert(record.offset) }
+        }
+        return offsets
+    }
+
+    /// Returns the result of the comparisons. If the current pass has ended without a result, the next pass begins.
+    package mutating func conclude() -> Verdict {
+        guard position >= passEnd, removed.isEmpty || position >= searchEnd else { return .pending }
+        let first = removed.values.min()
+        if let first, first == suspect { return .missed(first) }
+        guard first != nil || passEnd < checkedEnd else { return .passed }
+        // A second pass must confirm a missing tombstone, because this cluster's own compaction may have removed the
+        // value and its tombstone during the first pass.
+        (position, suspect) = (first ?? passEnd, first)
+        (removed, passEnd) = ([:], checkedEnd)
+        return .pending
+    }
+}
