@@ -85,7 +85,8 @@ final class MirrorCommand {
         let name = name ?? self.name
         guard let mirror = context.image.clusterMirror(name) else {
             throw MirrorError(
-                "Mirror \(name) does not exist. List the mirrors with --list.",
+                "Mirror \(name) does not exist in this cluster. Send the command to the mirror's "
+                    + "destination, and list its mirrors with --list.",
                 code: .resourceNotFound)
         }
         return MirrorPlanner(
@@ -175,7 +176,8 @@ final class MirrorCommand {
                 else {
                     throw MirrorError(
                         "The source's addresses belong to cluster \(topology.clusterID), but mirror \(name) copies "
-                            + "cluster \(definition.sourceClusterID).")
+                            + "cluster \(definition.sourceClusterID). To copy the other cluster, delete the mirror and "
+                            + "create it again.")
                 }
                 try step(client, topology)
             }
@@ -260,6 +262,14 @@ final class MirrorCommand {
 
     private func start(_ candidates: [MirrorPlanner.Candidate]) {
         let existing = result.selectedTopics.compactMap { context.image.topicID(named: $0)?.uuid }
+        let isFailback = candidates.contains { candidate in
+            context.image.topicID(named: candidate.name).map(candidate.hasFailedOver(from:)) == true
+        }
+        if isFailback {
+            result.warnings.append(
+                "This is a failback. The records that this cluster has received after the failover's cut are "
+                    + "set aside. List them with martlet set-aside.")
+        }
         manager.queryProgress(ClusterMirrorQuery(mirrorName: name, otherTopicIDs: existing)) {
             [self] progress in
             submit { [self] () throws(MirrorError) in
@@ -326,7 +336,11 @@ final class MirrorCommand {
                 "The source has created topic \(late.name) during the switch. Repeat the command to switch "
                     + "that topic too.")
         }
-        try connect(planner.mirror.definition) { [self] client, topology in
+        try connect(planner.mirror.definition) { [self] (client, topology) throws(MirrorError) in
+            let names = topology.partitions.keys.map(\.topic)
+            if let warning = try planner.warning(afterSwitch: command, sourceTopics: names) {
+                result.warnings.append(warning)
+            }
             client.configs(of: topics.map(\.name), keys: SourceTopicConfigs.fence.keys.sorted()) {
                 [self] found in
                 // A source topic that is still read-only has only transaction markers after the last cut.

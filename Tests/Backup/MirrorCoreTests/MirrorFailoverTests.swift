@@ -118,6 +118,15 @@ struct MirrorFailoverTests {
         #expect(started == [0, 1])
     }
 
+    @Test func `the failure of one topic cancels the switch of the other topics`() throws {
+        var fixture = try withCut()
+        try start("other", in: &fixture)
+        let planner = try fixture.planner()
+        try fixture.submit(planner.change(planner.mirror.topics, by: .switchOver, for: .init()))
+        try fixture.submit(fixture.planner().follow(MirrorFixture.source(), configs: [:]))
+        #expect(try fixture.planner().mirror.topics.map(\.state.phase) == [.mirroring, .failed])
+    }
+
     @Test func `the schemas start with the first topic and fail over with the last topic`() throws {
         var fixture = try withCut()
         let implied = try [[], ["_.*"]].map {

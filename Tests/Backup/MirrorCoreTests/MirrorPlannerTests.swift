@@ -72,7 +72,8 @@ struct MirrorPlannerTests {
 
     @Test func `group offsets are filtered, and limited to the cut`() throws {
         var fixture = try started(["mirror.groups.exclude": "test-.*"])
-        try fixture.submit(fixture.cut(at: 10, groups: ["ahead": 99, "billing": 4, "test-1": 5]))
+        try fixture.submit(
+            fixture.cut(at: 10, groups: ["ahead": 99, "billing": 4, "reset": -1, "test-1": 5]))
         let groups = try fixture.image.mirroredGroupOffsets(of: fixture.topic().id).groups
         #expect(
             groups.map { "\($0.groupID) \($0.partitions[0].offset)" } == ["ahead 10", "billing 4"])

@@ -61,6 +61,8 @@ class Consistency(MirrorTestCase):
         self.until("a lag of two seconds", lambda: mirror.topic("table-deleted")["cutAgeMs"] > 2000)
         mirror.tool("--resume", "--topics", "table-.*", check=False)
         self.assertIn("removed the tombstone", self.wait_for_failure(mirror, "table-deleted"))
+        again = mirror.tool("--resume", "--topics", "table-deleted", check=False)
+        self.assertRegex(again.stderr, "has failed|has not confirmed")
         newest = read(self.source, "table-replaced")[-1]
         self.wait_for_cut(mirror, "table-replaced", [newest[0] + 1])
 
@@ -120,8 +122,9 @@ class Consistency(MirrorTestCase):
         commit(self.source, ["billing"], "consumed", [3])
         mirror = self.start_mirror(self.source, self.destination, "consumed", mirror_cut_interval_ms=3600000)
         self.wait_for_cut(mirror, "consumed", [3])
-        mirror.tool("--stop", "--topics", ".*")
-        self.assertEqual(committed(self.destination, "billing"), [3])
+        self.until("the group's offset", lambda: committed(self.destination, "billing") == [3])
+        # A switch does not wait for the cut interval.
+        mirror.tool("--switch", "--topics", "consumed")
 
     def test_a_failback_undoes_copied_compaction_and_the_offsets_of_the_divergent_history(self):
         self.source.create_topic("state", 1, replication=1, **COMPACTED)

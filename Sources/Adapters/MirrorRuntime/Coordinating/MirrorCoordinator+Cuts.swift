@@ -149,7 +149,15 @@ extension MirrorCoordinator {
             confirmedCutTime = outcome.time
             return then(nil)
         }
-        submit(change) { then($0.error.map { BackupError($0.description) }) }
+        submit(change) { result in
+            guard result.error?.code == .recordListTooLarge else {
+                return then(result.error.map { BackupError($0.description) })
+            }
+            then(
+                BackupError(
+                    "The group offsets of the cut are too large for the metadata log. Exclude groups with "
+                        + "mirror.groups.exclude, or divide the topics among several mirrors."))
+        }
     }
 
     // MARK: Switches

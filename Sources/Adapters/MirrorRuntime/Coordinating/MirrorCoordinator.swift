@@ -262,6 +262,20 @@ final class MirrorCoordinator {
                     ["mirror": name, "cause": roundFailure.cause])
             }
         }
-        schedule(after: delay) { $0.runRound() }
+        let time = loop.now + delay
+        schedule(after: min(delay, Self.idleInterval)) { $0.runRound(at: time) }
+    }
+
+    /// Runs the next round at `time`. A switch and its cancellation do not wait for the cut interval, because the
+    /// source's topics are read-only in the meantime.
+    private func runRound(at time: Instant) {
+        let isUrgent = { [self] in
+            manager.activeTopics.contains { _, state in
+                state.mirrorName == name && !state.phase.isDetached
+                    && (state.phase == .switching || !state.replacedConfigs.isEmpty)
+            }
+        }
+        guard loop.now < time, !isUrgent() else { return runRound() }
+        schedule(after: min(time - loop.now, Self.idleInterval)) { $0.runRound(at: time) }
     }
 }

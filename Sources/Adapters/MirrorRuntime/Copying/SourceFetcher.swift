@@ -239,7 +239,7 @@ final class SourceFetcher {
         source.fetchPartitions(
             fetches.map(\.request), in: topology,
             bytesMax: min(limit ?? .max, Self.responseBytesMax),
-            waitsForRecords: mayWait
+            waitsForRecords: mayWait, for: Self.fetchWait
         ) { [self] results in
             guard !isClosed else { return }
             _ = noteNewConnections()

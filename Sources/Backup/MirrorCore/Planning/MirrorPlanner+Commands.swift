@@ -8,12 +8,19 @@ package import Model
 extension MirrorPlanner {
     /// A source topic that the mirror is about to copy, with its metadata and configs.
     package struct Candidate {
-        let name: Identifier
+        package let name: Identifier
         let topic: SourceTopic
         let configs: SourceTopicConfigs
 
         package init(_ name: Identifier, _ topic: SourceTopic, _ configs: SourceTopicConfigs) {
             (self.name, self.topic, self.configs) = (name, topic, configs)
+        }
+
+        /// Returns true if the source's topic has failed over from the topic `id` without a switch.
+        package func hasFailedOver(from id: TopicID) -> Bool {
+            guard let origin = configs.mirrorState else { return false }
+            return origin.phase == .stopped && origin.sourceTopicID == id.uuid
+                && !origin.wasSwitched
         }
     }
 
@@ -158,7 +165,8 @@ extension MirrorPlanner {
         guard topic.partitionCount <= candidate.topic.partitionCount else {
             throw MirrorError(
                 "Topic \(name) already exists in this cluster with \(topic.partitionCount) partitions, "
-                    + "but has \(candidate.topic.partitionCount) in the source. \(remedy)")
+                    + "but has \(candidate.topic.partitionCount) in the source. Add the missing partitions in "
+                    + "the source, or delete \(name) and its records in this cluster.")
         }
         var state = initialState(of: candidate, now: now)
         if let origin = candidate.configs.mirrorState, origin.phase == .stopped,
@@ -186,17 +194,20 @@ extension MirrorPlanner {
                     code: .leaderNotAvailable)
             }
             guard reports.allSatisfy({ $0.logEndOffset == 0 }) else {
-                let cause =
-                    ownState?.sourceTopicID == candidate.topic.id.uuid
-                        || candidate.configs.mirrorState != nil && ownState != nil
-                    ? "has failed over to this cluster, and has newer data than the source"
-                    : "already has other data in this cluster"
+                if ownState?.sourceTopicID == candidate.topic.id.uuid
+                    || candidate.configs.mirrorState != nil && ownState != nil
+                {
+                    throw MirrorError(
+                        "Topic \(name) has failed over to this cluster, and has newer data than the source. "
+                            + "First fail back: start a mirror of this cluster in the other cluster, and switch "
+                            + "that mirror.")
+                }
                 guard candidate.configs.mirrorState?.hasFailedOverUncopied != true else {
                     throw MirrorError(
                         "Topic \(name) has failed over before its first copy was complete, so a failback "
                             + "would set aside all of its records in this cluster. \(remedy)")
                 }
-                throw MirrorError("Topic \(name) \(cause). \(remedy)")
+                throw MirrorError("Topic \(name) already has other data in this cluster. \(remedy)")
             }
             state.phase = .logTruncation
         }
@@ -280,6 +291,17 @@ extension MirrorPlanner {
         throw MirrorError(
             "The switch would leave topic \(name) behind, because that topic of the source is not mirrored. "
                 + "--describe shows the cause. Correct the cause, or exclude the topic.")
+    }
+
+    /// Returns a warning if the `--topics` of a finished switch match a topic of the source that was never mirrored.
+    package func warning(afterSwitch command: ClusterMirrorCommand, sourceTopics: [Identifier])
+        throws(MirrorError) -> String?
+    {
+        let patterns = try NamePatterns(command.topics)
+        let excluded = try NamePatterns(mirror.definition.excludedTopics)
+        return Set(sourceTopics).subtracting(mirror.topics.map(\.name))
+            .filter { !$0.text.hasPrefix("__") && patterns.matches($0) && !excluded.matches($0) }
+            .min().map { "The source also has topic \($0), which is not mirrored and stays there." }
     }
 
     /// Returns the reason why the failover of a topic whose cut is older than the newest cut is incomplete, or an empty

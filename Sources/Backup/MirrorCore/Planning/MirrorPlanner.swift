@@ -66,7 +66,21 @@ package struct MirrorPlanner {
     /// ready. These steps do not need the source.
     package func advance(_ progress: MirrorProgress) -> ClusterMirrorChange? {
         let changes = mirror.topics.compactMap { advance($0, progress) }
-        return changes.isEmpty ? nil : change(changes)
+        return changes.isEmpty ? nil : change(cancellingSwitchAfterFailure(changes))
+    }
+
+    /// Returns `changes`, and cancels the switch of all topics if one of the changes fails a topic of that switch. The
+    /// clients could otherwise write the other topics only in this cluster, and the failed topic only in the source.
+    private func cancellingSwitchAfterFailure(_ changes: [TopicChange]) -> [TopicChange] {
+        let failed = Set(
+            changes.filter { MirroredTopicState(configValues: [$0.state.base64])?.phase == .failed }
+                .map(\.name))
+        let switching = mirror.topics.filter { $0.state.phase == .switching }
+        guard switching.contains(where: { failed.contains($0.name) }) else { return changes }
+        let cancelled = switching.filter { !failed.contains($0.name) }
+        let names = Set(cancelled.map(\.name))
+        return changes.filter { !names.contains($0.name) }
+            + cancelled.map { change($0, to: .mirroring) }
     }
 
     private func advance(_ topic: MirroredTopic, _ progress: MirrorProgress) -> TopicChange? {
@@ -184,7 +198,7 @@ package struct MirrorPlanner {
             }
             return follow(found, configs[topic.name], in: topic)
         }
-        return changes.isEmpty ? nil : change(changes)
+        return changes.isEmpty ? nil : change(cancellingSwitchAfterFailure(changes))
     }
 
     private func follow(
@@ -394,7 +408,8 @@ package struct CutOffsets {
             if selected?.group != key.group {
                 selected = (key.group, settings.selects(group: key.group))
             }
-            guard selected?.isSelected == true, let value = values[key],
+            // A negative offset means that the group has no position.
+            guard selected?.isSelected == true, let value = values[key], value.offset >= .zero,
                 let log = cut.partitions[key.partition]
             else { continue }
             let entry = MirroredGroupOffsets.Partition(

@@ -117,7 +117,10 @@ package struct MirrorSettings {
         if let name = properties.keys.first(where: {
             $0.hasPrefix("mirror.") && !known.contains($0)
         }) {
-            let hint = Setting.nearestName(to: name, among: known).map { " Did you mean \($0)?" }
+            let hint =
+                name.hasPrefix("mirror.topics.")
+                ? " Select the topics with --start, --topics and --exclude."
+                : Setting.nearestName(to: name, among: known).map { " Did you mean \($0)?" }
             throw MirrorError(
                 "A mirror has no property \(name.prefix(200)).\(hint ?? "")", code: .invalidConfig)
         }

@@ -39,7 +39,8 @@ struct MirrorOperation {
             output.line("\(action == .create ? "Created" : "Altered") mirror \(name).")
         case .delete: output.line("Deleted mirror \(name).")
         case .start, .resume:
-            let topics = try await wait(for: result) { $0 != .logAlignment && $0 != .logTruncation }
+            var topics = try await wait(for: result) { $0 != .logAlignment && $0 != .logTruncation }
+            if action == .resume { topics = try await waitForSource(of: topics) }
             if let failed = topics.first(where: { $0.phase == .failed }) {
                 throw .failed("Topic \(failed.name) has failed. \(failed.failure)")
             }
@@ -78,7 +79,10 @@ struct MirrorOperation {
                     "Delete the state directories of the Kafka Streams applications before you start "
                         + "them, because a local store can be newer than the cut.")
             }
-            output.line("The topics are writable. Point the clients at this cluster.")
+            output.line(
+                topics.allSatisfy(\.failure.isEmpty)
+                    ? "The topics are writable. Point the clients at this cluster."
+                    : "The topics are writable, but the failover is incomplete.")
         }
         return reportFailures(of: topics)
     }
@@ -90,7 +94,8 @@ struct MirrorOperation {
         } catch {
             throw await cancelSwitch(of: result.selectedTopics) ?? error
         }
-        if let topic = topics.first(where: { $0.phase != .stopped }) {
+        let unfinished = topics.filter { $0.phase != .stopped }
+        if let topic = unfinished.first(where: { $0.phase == .failed }) ?? unfinished.first {
             let cause = "Topic \(topic.name) is in the state \(topic.phase.name). \(topic.failure)"
             _ = await cancelSwitch(of: result.selectedTopics)
             throw .failed("The switch is incomplete. \(cause) Do not move the clients.")
@@ -125,6 +130,31 @@ struct MirrorOperation {
         } catch {
             return .failed(
                 "The switch has not finished, and cannot be cancelled with --resume: \(error)")
+        }
+    }
+
+    /// Waits up to `quietPeriod` until the source has confirmed the logs of resumed topics, or until a topic has failed
+    /// again. Returns the topics, and warns of each topic that is not being copied yet.
+    private func waitForSource(of resumed: [Topic]) async throws(ToolFailure) -> [Topic] {
+        let (names, start) = (Set(resumed.map(\.name)), await admin.wallTime())
+        while true {
+            let topics = try await describe()?.mirrors.first?.topics.filter {
+                names.contains($0.name)
+            }
+            let waiting = (topics ?? []).filter { topic in
+                topic.partitions.contains { $0.sourceOffset < 0 || !$0.problem.isEmpty }
+            }
+            guard let topics, !waiting.isEmpty, !topics.contains(where: { $0.phase == .failed })
+            else { return topics ?? resumed }
+            guard await admin.wallTime() - start < Self.quietPeriod else {
+                for topic in waiting {
+                    output.error(
+                        "Warning: The source has not confirmed topic \(topic.name) yet. Check its progress "
+                            + "with --describe.")
+                }
+                return topics
+            }
+            await admin.sleep(for: Self.pollInterval * 2)
         }
     }
 

@@ -40,7 +40,9 @@ enum MirrorOutput {
         ]
         let title =
             "Mirror \(mirror.name) of cluster \(mirror.sourceClusterID) at \(mirror.bootstrapServers)"
-        return [title] + table(header, rows) + mirror.problems.map { "Problem: \($0)" }
+        let patterns = [("Included", mirror.includedTopics), ("Excluded", mirror.excludedTopics)]
+            .filter { !$0.1.isEmpty }.map { "\($0.0) topics: \($0.1.joined(separator: ", "))" }
+        return [title] + table(header, rows) + patterns + mirror.problems.map { "Problem: \($0)" }
             + mirror.warnings.map { "Warning: \($0)" }
     }
 
@@ -71,8 +73,10 @@ enum MirrorOutput {
         topics.map { topic in
             let earlier = before.topics.first { $0.name == topic.name }
             // The cut may have advanced after `before` was read.
-            let beyond = zip(earlier?.partitions ?? [], topic.partitions).reduce(0) { sum, pair in
-                sum + max(0, pair.0.cutOffset + pair.0.offsetsBeyondCut - pair.1.cutOffset)
+            let beyond = zip(earlier?.partitions ?? [], topic.partitions).reduce(Int64(0)) {
+                sum, pair in
+                let advance = max(0, pair.1.cutOffset - pair.0.cutOffset)
+                return sum + max(0, pair.0.offsetsBeyondCut - advance)
             }
             let time = max(topic.cutTimeMs, earlier?.cutTimeMs ?? -1)
             let cut =
