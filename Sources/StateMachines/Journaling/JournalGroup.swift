@@ -12,6 +12,13 @@ public enum JournalGroup {
     /// The largest size of a group in bytes.
     static let sizeMax = 1 << 20
 
+    /// A block of unused sectors. The ring is filled with these blocks before it receives its first groups.
+    public static let unusedBlock: SharedBytes = {
+        let block = SharedBytes([UInt8](repeating: 0, count: JournalHeader.blockSize))
+        JournalSector.storeChecksums(in: block, usedBytes: 0)
+        return block
+    }()
+
     /// Returns the size in bytes of a group whose entries have `entryBytes` bytes.
     ///
     /// - Parameter hasSectorChecksums: The value of `JournalHeader.hasSectorChecksums`.

@@ -12,6 +12,7 @@ public struct JournalHeader: Hashable, Sendable {
     public static let capacityMin = 16 * blockSize
     /// The largest capacity in bytes.
     public static let capacityMax = 1 << 32
+    private static let encodedSize = 29
 
     /// The random seed of the groups' checksums. The salt invalidates the groups of earlier processes, and prevents a
     /// client from writing records that replay would mistake for a group.
@@ -20,6 +21,9 @@ public struct JournalHeader: Hashable, Sendable {
     public private(set) var capacity: Int
     /// The position of the first live group. All earlier groups are released.
     public var firstLive = 0
+    /// The number of bytes at the start of the ring that an earlier sync has filled with valid sectors. In these bytes,
+    /// a zeroed or missing sector is damage (decision 0454).
+    public var initializedBytes = 0
     /// False for the journal of an earlier Martlet version, which stored its groups without `JournalSector`s. Such a
     /// journal is replayed, but never written.
     var hasSectorChecksums = true
@@ -33,27 +37,34 @@ public struct JournalHeader: Hashable, Sendable {
 
     /// Decodes the fields that `encoded` has written. Returns nil if a field is out of range.
     public init?(decoding bytes: SharedBytes) {
-        guard bytes.count >= 21 else { return nil }
+        guard bytes.count >= Self.encodedSize else { return nil }
         let (capacity, firstLive) = (bytes.integer(at: 4) as Int64, bytes.integer(at: 12) as Int64)
+        // Earlier Martlet versions padded the header with zeros here.
+        let initializedBytes: Int64 = bytes.integer(at: 21)
         self.init(salt: bytes.integer(at: 0), capacity: Int(capacity))
         guard self.capacity == capacity, (0..<1 << 62).contains(firstLive),
-            firstLive.isMultiple(of: Int64(Self.blockSize))
+            firstLive.isMultiple(of: Int64(Self.blockSize)),
+            (0...capacity).contains(initializedBytes)
         else { return nil }
-        self.firstLive = Int(firstLive)
+        (self.firstLive, self.initializedBytes) = (Int(firstLive), Int(initializedBytes))
         hasSectorChecksums = bytes[20] != 0
     }
 
     public var encoded: SharedBytes {
-        var writer = ByteWriter(capacity: 21)
+        var writer = ByteWriter(capacity: Self.encodedSize)
         writer.integer(salt)
         writer.integer(Int64(capacity))
         writer.integer(Int64(firstLive))
         writer.bool(hasSectorChecksums)
+        writer.integer(Int64(initializedBytes))
         return writer.finish()
     }
 
     /// The size in bytes that the file has once the ring has wrapped.
-    public var fileSizeMax: Int { Self.blockSize + capacity }
+    var fileSizeMax: Int { Self.blockSize + capacity }
+
+    /// Returns true if the sector at `position` was valid before the newest group was written.
+    func isInitialized(at position: Int) -> Bool { position % capacity < initializedBytes }
 
     /// Returns the byte ranges of the file that hold `count` bytes from `position` on. The second range is empty unless
     /// the bytes wrap around the end of the ring.

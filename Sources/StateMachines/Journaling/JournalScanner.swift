@@ -3,7 +3,7 @@ public import Bytes
 /// A cursor over the live groups of a journal. It distinguishes the journal's end from damage.
 ///
 /// The broker writes a group only after the previous group was synced, so only the newest group can be torn. An invalid
-/// group is therefore damage if a valid group follows it. An invalid group is also damage if it has a corrupt sector,
+/// group is therefore damage if a valid group follows it. An invalid group is also damage if it has an invalid sector,
 /// because a power loss cannot tear a sector.
 public struct JournalScanner: Sendable {
     /// The number of bytes after an invalid group in which the scanner searches for a valid group.
@@ -42,12 +42,11 @@ public struct JournalScanner: Sendable {
         let searchEnd = min(ringEnd, end + 1 + (searchesPastDamage ? Self.searchBytes : 0))
         for position in stride(from: end, to: searchEnd, by: JournalHeader.blockSize) {
             var sectors = try readRing(at: position, count: JournalSector.size, read)
-            // The file grows with the first pass over the ring, so no group follows the end of the file.
-            guard !sectors.isEmpty else { return nil }
+            var expectedBytes = JournalSector.size
             if let size = size(ofGroupStartingWith: sectors, at: position),
                 position + size <= ringEnd
             {
-                sectors = try readRing(at: position, count: size, read)
+                (sectors, expectedBytes) = (try readRing(at: position, count: size, read), size)
                 let group = header.hasSectorChecksums ? JournalSector.payload(of: sectors) : sectors
                 if let entries = JournalGroup.entries(of: group, salt: header.salt) {
                     if position > end { isDamaged = true }
@@ -55,13 +54,26 @@ public struct JournalScanner: Sendable {
                     return Group(position: position, entries: entries)
                 }
             }
-            if position == end, header.hasSectorChecksums,
-                JournalSector.containsCorruptSector(sectors)
-            {
+            if position == end, hasDamagedSector(sectors, expectedBytes: expectedBytes) {
                 isDamaged = true
             }
+            // The file grows with the first pass over the ring, so no group follows the end of the file.
+            guard !sectors.isEmpty else { return nil }
         }
         return nil
+    }
+
+    /// Returns true if a power loss cannot explain the `sectors` that were read at the end of the valid groups.
+    private func hasDamagedSector(_ sectors: SharedBytes, expectedBytes: Int) -> Bool {
+        guard header.hasSectorChecksums else { return false }
+        return stride(from: 0, to: expectedBytes, by: JournalSector.size).contains { start in
+            let sector = sectors[
+                (start..<start + JournalSector.size).clamped(to: 0..<sectors.count)]
+            guard !JournalSector.isValid(sector) else { return false }
+            // A power loss while the file grows can leave zeroed or missing sectors.
+            return header.isInitialized(at: end + start)
+                || sector.count == JournalSector.size && sector.array.contains { $0 != 0 }
+        }
     }
 
     private func size(ofGroupStartingWith sector: SharedBytes, at position: Int) -> Int? {

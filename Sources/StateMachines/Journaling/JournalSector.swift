@@ -1,16 +1,18 @@
 internal import Bytes
 
 /// The format of one sector of the journal's ring: 508 bytes of a group, followed by their CRC-32C. An unused sector
-/// contains only zeros.
+/// has 508 zeros and their checksum, so it differs from a sector that the disk has zeroed.
 ///
 /// A disk writes a sector atomically, so a power loss leaves each sector with either its old or its new contents. Both
 /// contents are valid sectors. An invalid sector therefore proves that the disk has damaged the journal, even if no
-/// later group exists (decision 0400).
+/// later group exists (decisions 0400 and 0454).
 enum JournalSector {
     /// The size of a sector in bytes.
     static let size = 512
     /// The number of bytes of journal data in one disk sector, without the sector's checksum.
     static let payloadSize = size - 4
+    private static let unusedSectorChecksum = SharedBytes([UInt8](repeating: 0, count: payloadSize))
+        .crc32c(0..<payloadSize)
 
     /// Appends `bytes` to the sectors in `writer`, and leaves space for the checksum of each sector that becomes full.
     static func append(_ bytes: SharedBytes, to writer: inout ByteWriter) {
@@ -23,11 +25,13 @@ enum JournalSector {
         }
     }
 
-    /// Stores the checksum of each sector that starts in the first `usedBytes` bytes of `sectors`.
+    /// Stores the checksum of each sector. All bytes of `sectors` after the first `usedBytes` must be zeros.
     static func storeChecksums(in sectors: SharedBytes, usedBytes: Int) {
         var start = 0
-        while start < usedBytes {
-            sectors.overwrite(sectors.crc32c(start..<start + payloadSize), at: start + payloadSize)
+        while start < sectors.count {
+            let end = start + payloadSize
+            sectors.overwrite(
+                start < usedBytes ? sectors.crc32c(start..<end) : unusedSectorChecksum, at: end)
             start += size
         }
     }
@@ -41,12 +45,8 @@ enum JournalSector {
         return writer.finish()
     }
 
-    /// Returns true if a complete sector in `sectors` has a wrong checksum and is not an unused sector.
-    static func containsCorruptSector(_ sectors: SharedBytes) -> Bool {
-        (0..<sectors.count / size).contains { index in
-            let sector = sectors[index * size..<(index + 1) * size]
-            return sector.crc32c(0..<payloadSize) != sector.integer(at: payloadSize)
-                && sector.array.contains { $0 != 0 }
-        }
+    /// Returns true if `sector` is complete and has the right checksum.
+    static func isValid(_ sector: SharedBytes) -> Bool {
+        sector.count == size && sector.crc32c(0..<payloadSize) == sector.integer(at: payloadSize)
     }
 }

@@ -29,9 +29,9 @@ public struct JournalState: Sendable {
 
     /// The writes that precede one sync of the journal's file.
     public struct Write: Hashable, Sendable {
-        /// The new header, if a round has finished.
+        /// The new header, if a round has finished or the previous write has extended the file.
         public var header: JournalHeader?
-        /// The byte range by which the file must first be extended with zeros. It is usually empty.
+        /// The byte range by which the file must first be extended with unused sectors. It is usually empty.
         public var growth: Range<Int> = 0..<0
         /// The position of the group.
         public var position: Int
@@ -69,16 +69,18 @@ public struct JournalState: Sendable {
         let commitCount: Int
         /// The position after the group.
         let end: Int
-        let fileSize: Int
+        /// The number of bytes by which the write extends the file.
+        let growth: Int
     }
 
-    /// The header that is on disk.
+    /// The header that is on disk. Only `initializedBytes` can be newer, until the next write has been synced.
     public private(set) var header: JournalHeader
     /// The size in bytes of the largest commit that `submit` accepts. Such a commit fills a group.
     public let commitBytesMax: Int
     /// The limit on the bytes of the commits that wait for their group.
     private let waitingBytesMax: Int
-    private var fileSize = JournalHeader.blockSize
+    /// True if the file has grown, and the next write must carry the header.
+    private var isHeaderDue = false
     /// The position after the newest synced group.
     private var syncedEnd: Int
     private var waiting: [SharedBytes] = []
@@ -143,7 +145,8 @@ public struct JournalState: Sendable {
 
     public mutating func writeSynced(now: Instant) -> [Effect] {
         guard let write = inFlight else { return [] }
-        (inFlight, syncedEnd, fileSize) = (nil, write.end, write.fileSize)
+        (inFlight, syncedEnd, isHeaderDue) = (nil, write.end, write.growth > 0)
+        header.initializedBytes += write.growth
         if case .releasing(let end) = round { (header.firstLive, round) = (end, .idle) }
         if now - write.began >= Self.slowSync { spacedUntil = now + Self.spacingDuration }
         if now < spacedUntil { earliestWrite = write.began + Self.syncSpacing }
@@ -225,24 +228,26 @@ public struct JournalState: Sendable {
             write.header = header
             write.header?.firstLive = end
             round = .releasing(end: end)
+        } else if isHeaderDue {
+            write.header = header
         } else if waiting.isEmpty {
             return
         } else if now < earliestWrite {
             return requestWake(at: earliestWrite, &effects)
         }
-        write.commits = takeGroup()
+        (write.commits, isHeaderDue) = (takeGroup(), false)
         var end = syncedEnd
         if !write.commits.isEmpty {
             end += JournalGroup.size(entryBytes: write.commits.reduce(0) { $0 + $1.count })
         }
-        if min(header.fileSizeMax, JournalHeader.blockSize + end) > fileSize {
+        let fileSize = JournalHeader.blockSize + header.initializedBytes
+        if min(header.capacity, end) > header.initializedBytes {
             let step = end > Self.growthBytes.max ? Self.growthBytes.max : Self.growthBytes.min
             let grown = JournalHeader.blockSize + (end + step - 1) / step * step
             write.growth = fileSize..<min(header.fileSizeMax, grown)
         }
         inFlight = WriteInFlight(
-            began: now, commitCount: write.commits.count, end: end,
-            fileSize: fileSize + write.growth.count)
+            began: now, commitCount: write.commits.count, end: end, growth: write.growth.count)
         effects.append(.write(write))
     }
 

@@ -138,8 +138,10 @@ struct JournalTests {
 
     @Test func `one sync makes the small writes of all partitions durable`() throws {
         let broker = try JournaledBroker(logs: 40)
-        #expect(try broker.syncs { try broker.write() } == 1)
-        #expect(broker.partitions.allSatisfy { $0.log.durableOffset == 2 })
+        // The first commit extends the file, and a second sync then stores the new size in the header.
+        let counts = try (0..<2).map { _ in try broker.syncs { try broker.write() } }
+        #expect(counts == [2, 1])
+        #expect(broker.partitions.allSatisfy { $0.log.durableOffset == 3 })
     }
 
     @Test func `a large write syncs its segment and is not copied to the journal`() throws {
@@ -374,18 +376,33 @@ struct JournalTests {
         #expect(try broker.values() == ["different"])
     }
 
-    @Test(arguments: [1, 2])
-    func `a corrupt group makes the logs incomplete, also if it is the newest group`(group: Int)
-        throws
-    {
+    @Test(arguments: [1, 2], [true, false])
+    func `a corrupt or zeroed group makes the logs incomplete, also if it is the newest group`(
+        group: Int, isZeroed: Bool
+    ) throws {
         let broker = try JournaledBroker()
         for _ in 0..<2 { try broker.write() }
         broker.disk.crash(keepEverything: true)
+        let damage: [UInt8] = isZeroed ? Array(repeating: 0, count: 4_096) : [0xFF]
         try broker.disk.open("/data/\(JournalFile.name)", .readWrite).write(
-            [[0xFF]], at: Int64(group * 4_096 + 20))
+            [SharedBytes(damage)], at: Int64(group * 4_096 + (isZeroed ? 0 : 20)))
         #expect(try broker.recover().log.health.isIncomplete)
         try JournalFile.releaseAllGroups(in: "/data", salt: 1, on: broker.disk)
         #expect(try broker.recover().journal.problem == nil)
+    }
+
+    @Test func `a crash while the journal is emptied leaves no damage`() throws {
+        for steps in 0..<5 {
+            let broker = try JournaledBroker()
+            try broker.write()
+            broker.disk.stepsUntilCrash = steps
+            #expect(throws: LogError.self) {
+                try JournalFile.releaseAllGroups(in: "/data", salt: 1, on: broker.disk)
+            }
+            broker.disk.stepsUntilCrash = .max
+            broker.disk.crash(keepEverything: true)
+            #expect(try broker.recover().journal.problem == nil, "\(steps) steps")
+        }
     }
 
     @Test

@@ -34,6 +34,14 @@ struct JournalImage {
         header = JournalHeader(salt: 77, capacity: capacity)
     }
 
+    /// Extends the file with unused sectors. A sector that does not reach the disk reads as zeros.
+    mutating func grow(by count: Int, keepsSector: () -> Bool = { true }) {
+        let unused = JournalGroup.unusedBlock[0..<512].array
+        for _ in 0..<count / 512 {
+            bytes += keepsSector() ? unused : [UInt8](repeating: 0, count: 512)
+        }
+    }
+
     /// Writes a group, and returns the position after it.
     ///
     /// - Parameter keepsSector: Decides for each sector of the group whether it reaches the disk.

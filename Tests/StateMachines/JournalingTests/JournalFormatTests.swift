@@ -7,8 +7,14 @@ import Testing
 @Suite("Journal format and replay rules")
 struct JournalFormatTests {
     /// Returns a journal that has one group for each offset.
-    private func journal(of offsets: Range<Int64>, size: Int = 100) -> JournalImage {
+    private func journal(of offsets: Range<Int64>, size: Int = 100, isInitialized: Bool = false)
+        -> JournalImage
+    {
         var (image, position) = (JournalImage(), 0)
+        if isInitialized {
+            image.grow(by: image.header.capacity)
+            image.header.initializedBytes = image.header.capacity
+        }
         for offset in offsets {
             let next = image.write(
                 [JournalEntry.sample(offset: offset, size: size).encoded], at: position)
@@ -59,7 +65,25 @@ struct JournalFormatTests {
         #expect(journal(of: 0..<7, size: 9_000).scan() == ([2, 3, 4, 5, 6], false))
     }
 
-    @Test func `a group with a missing sector is damage only if a valid group follows it`() {
+    @Test(arguments: [3, 20] as [Int64])
+    func `a zeroed or missing part of the newest group is damage in an initialized ring`(
+        count: Int64
+    ) {
+        let intact = journal(of: 0..<count, size: 1_200, isInitialized: true)
+        let start = intact.header.fileRanges(at: Int(count - 1) * 4_096, count: 1).first.lowerBound
+        var images: [JournalImage] = []
+        for zeroed in [0..<512, 512..<1_024, 1_024..<1_536, 0..<4_096] {
+            var (image, shortened) = (intact, intact)
+            for index in zeroed { image.bytes[start + index] = 0 }
+            shortened.bytes.removeSubrange((start + zeroed.lowerBound)...)
+            images += [image, shortened]
+        }
+        #expect(!intact.scan().isDamaged)
+        #expect(images.allSatisfy { $0.scan().isDamaged })
+    }
+
+    @Test
+    func `a missing sector in a new part of the file is damage only if a valid group follows`() {
         for (corrupt, offsets, isDamaged) in [
             (0, [1, 2], true), (1, [0, 2], true), (2, [0, 1], false),
         ] {
@@ -92,11 +116,11 @@ struct JournalFormatTests {
 
     @Test func `a header with a field out of range is invalid`() {
         var header = JournalHeader(salt: 5, capacity: 1_000_000)
-        header.firstLive = 12_288
+        (header.firstLive, header.initializedBytes) = (12_288, 65_536)
         #expect(JournalHeader(decoding: header.encoded) == header)
         let invalid: [(index: Int, value: Int64)] = [
             (4, -4_096), (4, 4_096), (4, 100_001), (4, .max), (4, .min), (12, -4_096), (12, 7),
-            (12, .max - 4_095),
+            (12, .max - 4_095), (21, -1), (21, 1_000_000),
         ]
         for (index, value) in invalid {
             let bytes = header.encoded

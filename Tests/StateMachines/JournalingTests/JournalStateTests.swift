@@ -9,9 +9,13 @@ struct JournalStateTests {
     private static let commit = JournalEntry.sample().encoded
     private let start = Instant.zero + .seconds(100)
 
-    private func makeState(capacity: Int = JournalHeader.capacityMin) -> JournalState {
-        JournalState(
-            header: JournalHeader(salt: 77, capacity: capacity), memoryBytes: 16 << 20)
+    /// Returns the state of an empty journal. Unless `isNew` is true, its file already has its full size.
+    private func makeState(capacity: Int = JournalHeader.capacityMin, isNew: Bool = false)
+        -> JournalState
+    {
+        var header = JournalHeader(salt: 77, capacity: capacity)
+        header.initializedBytes = isNew ? 0 : capacity
+        return JournalState(header: header, memoryBytes: 16 << 20)
     }
 
     private func write(in effects: [JournalState.Effect]?) -> JournalState.Write? {
@@ -29,16 +33,29 @@ struct JournalStateTests {
     }
 
     @Test func `the file grows in steps and only during the first pass over the ring`() {
-        var state = makeState(capacity: 9 << 20)
+        var state = makeState(capacity: 9 << 20, isNew: true)
         var growths: [Range<Int>] = []
         for _ in 0..<3_000 {
             growths += write(in: state.submit(Self.commit, now: start)).map { [$0.growth] } ?? []
-            guard state.writeSynced(now: start).contains(.flushLogs) else { continue }
+            let effects = state.writeSynced(now: start)
+            if write(in: effects) != nil { _ = state.writeSynced(now: start) }
+            guard effects.contains(.flushLogs) else { continue }
             _ = state.roundFinished(isFlushed: true, now: start)
             _ = state.writeSynced(now: start)
         }
         let ends = growths.filter { !$0.isEmpty }.map { $0.upperBound - JournalHeader.blockSize }
         #expect(ends == [1, 2, 3, 4, 8, 9].map { $0 << 20 })
+    }
+
+    @Test(arguments: [0, 2])
+    func `the header states a new file size only in the sync after the growth`(waiting: Int) {
+        var state = makeState(isNew: true)
+        let growing = write(in: state.submit(Self.commit, now: start))
+        for _ in 0..<waiting { _ = state.submit(Self.commit, now: start) }
+        let next = write(in: state.writeSynced(now: start))
+        #expect(growing?.header == nil && next?.commits.count == waiting)
+        #expect(next?.header?.initializedBytes == JournalHeader.capacityMin)
+        #expect(write(in: state.writeFoundNoSpace(now: start)) == nil)
     }
 
     @Test func `syncs are spaced only for a while after a slow sync`() {
@@ -195,12 +212,14 @@ private struct JournalModel {
         guard let write else { return }
         self.write = nil
         var torn = image
+        torn.grow(by: write.growth.count) { random.nextInt(2) == 0 }
         if !write.commits.isEmpty {
             torn.write(write.commits, at: write.position) { random.nextInt(2) == 0 }
         }
         if let header = write.header, random.nextInt(2) == 0 { torn.header = header }
         check(torn)
         guard !findsNoSpace else { return perform(state.writeFoundNoSpace(now: now)) }
+        image.grow(by: write.growth.count)
         if !write.commits.isEmpty { image.write(write.commits, at: write.position) }
         image.header = write.header ?? image.header
         perform(state.writeSynced(now: now))

@@ -255,7 +255,7 @@ public final class Journal: Sendable {
             if !write.growth.isEmpty {
                 let count = write.growth.count / JournalHeader.blockSize
                 try file.write(
-                    Array(repeating: Self.zeroBlock, count: count),
+                    Array(repeating: JournalGroup.unusedBlock, count: count),
                     at: Int64(write.growth.lowerBound))
             }
             if !write.commits.isEmpty {
@@ -276,9 +276,6 @@ public final class Journal: Sendable {
             apply(on: loop) { $0.writeSynced(now: loop.clock) }
         }
     }
-
-    private static let zeroBlock = SharedBytes(
-        [UInt8](repeating: 0, count: JournalHeader.blockSize))
 
     private func fail(_ error: FileError) {
         protected.withLock { $0.owner }?.failed(error)

@@ -90,16 +90,17 @@ public struct JournalFile: Sendable {
         return scanner.isDamaged
     }
 
-    /// Durably removes the ring, and writes the header of an empty journal. The caller must have replayed the live
+    /// Durably writes the header of an empty journal, and removes the ring. The caller must have replayed the live
     /// groups and synced the segments.
     mutating func reset(to empty: JournalHeader, on fileSystem: any FileSystem) throws(FileError) {
+        // The header changes first, because a file that is shorter than its header states counts as damaged.
+        try file.write([nextHeaderBlock(empty)], at: 0)
+        try sync()
         if try file.size() > JournalHeader.blockSize {
             // A corrupt sector must not remain in the ring, because a later startup would report it again.
             try file.truncate(to: Int64(JournalHeader.blockSize))
             try sync()
         }
-        try file.write([nextHeaderBlock(empty)], at: 0)
-        try sync()
         do throws(FileError) {
             try fileSystem.syncDirectory(PathName.parent(of: file.path))
         } catch {
