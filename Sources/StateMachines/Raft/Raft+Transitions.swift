@@ -221,6 +221,7 @@ extension Raft {
     /// Runs at the end of every event: fires expired timers, proposes a pending voter change and sends due requests.
     mutating func finishEvent(now: Instant, _ effects: inout [Effect]) {
         advanceNewVoterWait(now: now)
+        advanceVoterRemoval(now: now, &effects)
         runTimers(now: now, &effects)
         countNewTerm(now: now)
         proposeVoters(now: now, &effects)

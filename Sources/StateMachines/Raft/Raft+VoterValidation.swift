@@ -116,13 +116,14 @@ extension Raft {
         guard voters.voters.count > 1 else {
             return voterChangeError(.invalidRequest, "\(voter) is the only voter")
         }
-        return rejectionIfMajorityIsInactive(in: voters.removing(voter), now: now)
+        return rejectionIfMajorityIsInactive(
+            in: voters.removing(voter), since: now - checkQuorumTimeout)
     }
 
-    /// Rejects a voter set in which no majority has fetched within the check-quorum timeout. A voter set takes effect
-    /// when it is appended, so without an active majority the quorum could neither commit the change nor undo it. Kafka
-    /// has no such check.
-    private func rejectionIfMajorityIsInactive(in remaining: VoterSet, now: Instant)
+    /// Rejects a voter set in which no majority has fetched since the given time. A voter set takes effect when it is
+    /// appended, so without an active majority the quorum could neither commit the change nor undo it. Kafka has no
+    /// such check.
+    func rejectionIfMajorityIsInactive(in remaining: VoterSet, since: Instant)
         -> Response.VoterChangeResponse?
     {
         guard case .leader(let state) = role else { return rejectionIfNotLeader() }
@@ -130,7 +131,7 @@ extension Raft {
             guard !voter.matches(key) else { return false }
             guard let progress = state.progress(of: voter) else { return true }
             // A voter whose disk is full keeps fetching, but never catches up.
-            return progress.lastFetch <= now - checkQuorumTimeout
+            return progress.lastFetch < since
                 || progress.lastCaughtUpTime + checkQuorumTimeout < progress.lastFetchTime
         }
         guard remaining.voters.count - inactive.count < remaining.majority else { return nil }

@@ -44,10 +44,29 @@ extension Raft {
             effects.append(.reply(token, .change(rejection)))
             return
         }
-        let record = VotersRecord(voters: voters.removing(remove.voter), kraftVersion: nil)
         beginVoterChange(
-            .proposed(record), token: token, waitsForCommit: true,
-            deadline: now + requestTimeout)
+            .awaitingFetches(removing: remove.voter, since: now), token: token,
+            waitsForCommit: true, deadline: now + checkQuorumTimeout)
+        // Complete the delayed fetches, so that the voters send their next fetches at once.
+        expireDelayedFetches(now: .distantFuture, &effects)
+    }
+
+    /// Proposes a requested removal once a majority of the remaining voters has fetched since the request. An earlier
+    /// Fetch is no evidence, because its sender may have failed just before the request. Runs at the end of an event.
+    mutating func advanceVoterRemoval(now: Instant, _ effects: inout [Effect]) {
+        guard case .leader(let state) = role, let change = state.change,
+            case .awaitingFetches(let voter, let since) = change.step
+        else { return }
+        let remaining = voters.removing(voter)
+        if let rejection = rejectionIfMajorityIsInactive(in: remaining, since: since) {
+            guard change.deadline <= now else { return }
+            return failVoterChange(rejection.error, rejection.message ?? "", &effects)
+        }
+        let deadline = now + requestTimeout
+        withLeaderState { leader in
+            leader.change?.step = .proposed(VotersRecord(voters: remaining, kraftVersion: nil))
+            leader.change?.deadline = deadline
+        }
     }
 
     mutating func handleUpdateVoterRequest(

@@ -110,14 +110,14 @@ struct NewVoterTests {
     }
 
     /// `distance` selects the voter to remove: the leader (0), the stopped voter (1) or the running follower (2).
-    @Test(arguments: [0, 1, 2])
+    @Test(arguments: [0, 1, 2], [Duration.milliseconds(20), .seconds(10)])
     func `the leader removes a voter only if a majority of the remaining voters is fetching`(
-        distance: Int
+        distance: Int, downtime: Duration
     ) throws {
         var (quorum, leader) = try quorumWithRecords(isDynamic: true, seed: 1)
         let removed = quorum.key((leader + distance) % 3)
         quorum.crash((leader + 1) % 3)
-        quorum.run(for: .seconds(10))
+        quorum.run(for: downtime)
         let request = quorum.remove(removed, at: leader)
         quorum.run(for: .seconds(10))
         let response = try #require(quorum.adminResponses[request])

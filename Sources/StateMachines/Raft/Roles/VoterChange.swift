@@ -4,10 +4,13 @@ import Model
 ///
 /// A change is requested, proposed at the end of an event, appended by the driver, and complete once a majority of the
 /// new voter set has replicated it. Adding a voter starts with an ApiVersions request to the new voter.
+/// Removing a voter starts with a wait for the fetches of the remaining voters.
 struct VoterChange: Equatable, Sendable {
     enum Step: Equatable, Sendable {
         /// The leader is waiting for the new voter's ApiVersions response.
         case awaitingApiVersions(ReplicaKey, endpoints: [VoterSet.Endpoint])
+        /// The leader is waiting until a majority of the other voters has fetched since the request to remove a voter.
+        case awaitingFetches(removing: ReplicaKey, since: Instant)
         case proposed(RaftVotersRecord)
         /// The driver is appending the record.
         case writing
@@ -19,7 +22,7 @@ struct VoterChange: Equatable, Sendable {
     /// Whether the response waits for the commit. If false, the response is sent once the record is appended.
     let waitsForCommit: Bool
     var step: Step
-    let deadline: Instant
+    var deadline: Instant
 }
 
 extension VoterSet {
