@@ -71,6 +71,7 @@ struct LogLoader {
         if try correctHeaders(examined) { return firstScanned }
         let plan = planner.plan(examined.map(\.scan))
         log.recoveryReport.branches.formUnion(plan.branches)
+        if log.configuration.isOnlyCopy { try throwIfRejected(plan, by: planner, examined) }
         try execute(plan, &examined, evidence)
         try restoreState(examined, evidence, recoveryPoint: planner.recoveryPoint, legacy)
         if try skipCorruptBatches() { return firstScanned ?? .zero }
@@ -196,9 +197,6 @@ struct LogLoader {
     private func execute(
         _ plan: RecoveryPlan, _ examined: inout [Examined], _ evidence: RecoveryEvidence
     ) throws(LogError) {
-        if log.configuration.isOnlyCopy, let loss = plan.loss {
-            try rejectLossOfOnlyCopy(plan, loss, examined)
-        }
         let empty = Segment(
             at: plan.cut?.segment ?? evidence.startOffset, in: log.directory, on: fileSystem,
             isOnDisk: false, now: now)
@@ -224,28 +222,27 @@ struct LogLoader {
     }
 
     /// Throws the error for a log that has lost records and has no other copy. The segments stay unchanged.
-    private func rejectLossOfOnlyCopy(
-        _ plan: RecoveryPlan, _ loss: ReplicaHealth.Loss, _ examined: [Examined]
-    )
-        throws(LogError)
-    {
-        let end = plan.cut ?? examined.last?.scan.end ?? LogPoint(startOf: .zero)
-        let later = examined.count {
-            $0.segment.baseOffset > end.segment && $0.task.fileSize ?? 0 > 0
+    private func throwIfRejected(
+        _ plan: RecoveryPlan, by planner: RecoveryPlanner, _ examined: [Examined]
+    ) throws(LogError) {
+        let rejection = try planner.rejection(of: plan, examined.map(\.scan)) {
+            point throws(LogError) in
+            guard let item = examined.first(where: { $0.task.baseOffset == point.segment }) else {
+                return false
+            }
+            let search = BatchSearch(file: try item.segment.file(), end: item.task.fileSize ?? 0)
+            return try search.firstValidBatch(from: point.position) != nil
         }
-        let last = examined.last { $0.segment.baseOffset == end.segment }
-        // A corrupt last batch is removed like a torn write, unless there is evidence that the batch was synced.
-        if later == 0, loss.provenEnd <= end.offset, let last, let size = last.task.fileSize,
-            try BatchSearch(file: try last.segment.file(), end: size).firstValidBatch(
-                from: end.position) == nil
-        {
-            return
+        switch rejection {
+        case nil: return
+        case .missingRecords(let offsets): throw .missingRecords(offsets)
+        case .corruption(let point, let laterSegments):
+            let name = SegmentFileName(point.segment, .log).description
+            throw .midLogCorruption(
+                MidLogCorruption(
+                    path: PathName.join(log.directory, name), position: point.position,
+                    newerSegments: laterSegments))
         }
-        guard let last, later > 0 || last.task.fileSize ?? 0 > end.position
-        else { throw .missingRecords(end.offset..<max(loss.provenEnd, end.offset.next)) }
-        throw .midLogCorruption(
-            MidLogCorruption(
-                path: last.segment.path(.log), position: end.position, newerSegments: later))
     }
 
     /// Sets the synced point and the loss in memory, once the remaining segments are known.

@@ -30,6 +30,14 @@ public struct RecoveryPlan: Hashable, Sendable {
     }
 }
 
+/// The reason why a log without another copy must not be opened.
+public enum RecoveryRejection: Hashable, Sendable {
+    /// No file has the records at these offsets.
+    case missingRecords(Range<Offset>)
+    /// The valid batches end at this point, and further bytes or segments follow.
+    case corruption(at: LogPoint, laterSegments: Int)
+}
+
 /// One decision of the `RecoveryPlanner`. Tests count these values to find the decisions that they never reach.
 public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     /// The log has segments but no valid manifest.

@@ -138,6 +138,31 @@ public struct RecoveryPlanner: Sendable {
         return plan
     }
 
+    /// Returns the reason why `plan` must not be executed for a log that has no other copy, or nil if the plan removes
+    /// no record that may have been acknowledged.
+    ///
+    /// - Parameters:
+    ///   - scans: The result of each of the `examinations`.
+    ///   - hasValidBatch: Returns true if a segment's file has a batch with a valid CRC at or after the given point.
+    public func rejection<Failure: Error>(
+        of plan: RecoveryPlan, _ scans: [SegmentScan],
+        hasValidBatch: (LogPoint) throws(Failure) -> Bool
+    ) throws(Failure) -> RecoveryRejection? {
+        guard let loss = plan.loss else { return nil }
+        let end = plan.cut ?? scans.last?.end ?? LogPoint(startOf: .zero)
+        let later = examinations.count { $0.baseOffset > end.segment && $0.fileSize ?? 0 > 0 }
+        let last = examinations.last { $0.baseOffset == end.segment }
+        // A corrupt last batch is removed like a torn write, unless there is evidence that the batch was synced.
+        if later == 0, loss.provenEnd <= end.offset, last?.fileSize != nil, try !hasValidBatch(end)
+        {
+            return nil
+        }
+        guard let last, later > 0 || last.fileSize ?? 0 > end.position else {
+            return .missingRecords(end.offset..<max(loss.provenEnd, end.offset.next))
+        }
+        return .corruption(at: end, laterSegments: later)
+    }
+
     /// Returns the reasons why a log without visible damage must not be preferred to the other replicas.
     private func doubts(about plan: RecoveryPlan) -> [RecoveryBranch] {
         guard let head else {
