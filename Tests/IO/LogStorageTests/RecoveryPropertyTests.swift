@@ -152,10 +152,10 @@ struct RecoveryPropertyTests {
         #expect(try history.log.health.isWhole && history.test.readAll() == batches)
     }
 
-    @Test(arguments: 0..<45)
-    func `a damaged transaction index never changes which transactions are aborted`(seed: Int)
-        throws
-    {
+    @Test(arguments: 0..<45, [false, true])
+    func `a damaged transaction index never changes which transactions are aborted`(
+        seed: Int, losesManifest: Bool
+    ) throws {
         var history = try syncedHistory(seed: seed)
         try history.test.append(
             [("a", "v")], producer: 1000, sequence: 0, transactional: true, epoch: 1000)
@@ -174,7 +174,7 @@ struct RecoveryPropertyTests {
             }
         }
         let expected = try abortedBatches()
-        let checkpoints = try stop(&history)
+        var checkpoints = try stop(&history)
         let paths = history.system.names(TestLog.directory).map { "\(TestLog.directory)/\($0)" }
             .filter { $0.hasSuffix(".txnindex") && history.system.contents($0)?.isEmpty == false }
         let path = paths[history.random.nextInt(paths.count)]
@@ -184,8 +184,41 @@ struct RecoveryPropertyTests {
         default: bytes[history.random.nextInt(bytes.count)] ^= 1 << history.random.nextInt(8)
         }
         history.system.write(bytes, to: path)
+        if losesManifest { try history.test.removeManifest() }
+        checkpoints.expectsManifest = losesManifest
         try history.open(checkpoints)
-        #expect(try history.log.health.isWhole && abortedBatches() == expected)
+        #expect(try (history.log.health.isWhole || losesManifest) && abortedBatches() == expected)
+    }
+
+    /// The largest timestamp of each segment decides its retention.
+    @Test(arguments: 0..<60)
+    func `a damaged time index changes neither a search nor the age of a segment`(seed: Int) throws
+    {
+        var configuration = LogConfiguration()
+        configuration.indexIntervalBytes = 100
+        var (test, random) = (try TestLog(configuration), PRNG(seed: UInt64(seed)))
+        let times = (0..<30).map { Int64(1_000 + $0 * 100 + random.nextInt(20) * 101) }
+        for (index, time) in times.enumerated() {
+            if index == 15 { try test.log.roll(now: 0) }
+            try test.append([index], size: 100, time: time)
+        }
+        func observe(_ log: PartitionLog) throws -> [Int64?] {
+            try times.map { try log.lookUp(Timestamp($0))?.offset.rawValue }
+                + log.segments.map(\.maxTimestamp.rawValue)
+        }
+        let expected = try observe(test.log)
+        let path = test.log.segments[seed % 2].path(.timeIndex)
+        try test.log.close()
+        var bytes = try #require(test.system.contents(path))
+        let entry = seed % 3 == 0 ? bytes.count / 12 - 1 : random.nextInt(bytes.count / 12)
+        bytes[entry * 12 + [6, 6, 7, 11][random.nextInt(4)]] ^= 1 << random.nextInt(8)
+        test.system.write(seed % 10 == 9 ? [] : bytes, to: path)
+        let log = try PartitionLog.open(
+            TestLog.partition, topicID: TestLog.topicID, in: TestLog.directory,
+            configuration: configuration,
+            history: LogCheckpointState(wasCleanShutdown: true, recoveryPoint: 30), on: test.system,
+            now: 0)
+        #expect(try observe(log) == expected)
     }
 
     @Test(arguments: ManifestDamage.allCases, 0..<15)

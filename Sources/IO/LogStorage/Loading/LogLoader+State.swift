@@ -145,7 +145,8 @@ extension LogLoader {
             let entries = try segment.transactionIndex.transactions()
             guard let claims = findings[segment.baseOffset]?.task.claims, claims.end.position > 0
             else {
-                return entries.count < legacy.abortedCount(inSegmentAt: segment.baseOffset)
+                return mustVerifyWithoutDigest(segment)
+                    || entries.count < legacy.abortedCount(inSegmentAt: segment.baseOffset)
             }
             let claimed = entries.prefix { $0.lastOffset < claims.end.offset }
             return LogSpan.digest(of: claimed) != claims.abortedDigest && !log.lacksProducerState
@@ -160,6 +161,17 @@ extension LogLoader {
         }
         try log.findUndecidedOffsets(now: now)
         try log.refetchIfTransactionsAreUnknown(snapshotLimit: replayStart)
+    }
+
+    /// Returns true if the digest of a segment's transaction index was lost with the manifest, so that only the batches
+    /// can confirm the index. Returns false if the transactions that are open at the start of the segment are unknown,
+    /// because a rebuilt index could then lack entries.
+    private func mustVerifyWithoutDigest(_ segment: Segment) -> Bool {
+        guard log.recoveryReport.manifestDamage != nil, !log.lacksProducerState else {
+            return false
+        }
+        return log.snapshots.contains(segment.baseOffset)
+            || segment.baseOffset <= log.health.intactEnd ?? segment.baseOffset
     }
 
     // MARK: The manifest

@@ -128,9 +128,12 @@ extension Segment {
     ) throws(LogError) -> TimestampSearch {
         guard size > 0 else { return .finished(nil) }
         // Start at the last index entry below the target. All records up to its offset are older than the target.
-        let floor =
-            target > Timestamp(0) ? try timeIndex.floor(Timestamp(target.rawValue - 1)) : nil
-        let from = max(floor?.offset ?? baseOffset, start)
+        var from = max(baseOffset, start)
+        if target > Timestamp(0), let floor = try timeIndex.floor(Timestamp(target.rawValue - 1)),
+            floor.offset > from, try matchesBatch(floor)
+        {
+            from = floor.offset
+        }
         var scanner = BatchScanner(
             try file(), from: try position(of: from), to: size, window: LogLimits.replayWindow)
         while let header = try scanner.header() {

@@ -95,6 +95,22 @@ extension Segment {
         return try scanner.header()
     }
 
+    /// Returns true if the batch to which a time index entry refers has the entry's timestamp. No checksum covers the
+    /// time index, so an entry must pass this check before it is used.
+    func matchesBatch(_ entry: TimeIndex.Entry) throws(LogError) -> Bool {
+        let start = try offsetIndex.floor(offset: entry.offset)?.position ?? 0
+        guard start >= 0, start < size else { return false }
+        var scanner = BatchScanner(
+            try file(), from: start, to: size, window: LogLimits.headerWindow)
+        while let header = try scanner.header() {
+            guard header.lastOffset < entry.offset else {
+                return header.baseOffset <= entry.offset && header.maxTimestamp == entry.timestamp
+            }
+            scanner.skip(header)
+        }
+        return false
+    }
+
     /// Returns the timestamp from which `segment.ms` is measured: the first batch's maximum timestamp, if it has one.
     func rollingTimestamp() throws(LogError) -> Timestamp? {
         if firstTimestamp == nil, size > 0 { firstTimestamp = try header(at: 0)?.maxTimestamp }

@@ -201,10 +201,27 @@ extension Segment {
         Int(try file.sizeOnDisk())
     }
 
-    /// Restores the largest timestamp from the last time index entry.
+    /// Restores the largest timestamp from the last time index entry. Retention depends on that timestamp, so this
+    /// method reads all batches if the entry is wrong or missing. The scrubber later repairs the index.
     private func loadLargestTimestamp() throws(LogError) {
         maxTimestamp = timeIndex.last?.timestamp ?? .none
         offsetOfMaxTimestamp = timeIndex.last?.offset ?? baseOffset
+        if let entry = timeIndex.last {
+            guard try !matchesBatch(entry) else { return }
+        } else {
+            // The two indexes receive their entries together, unless the batches have no timestamps.
+            guard offsetIndex.last != nil, try header(at: 0)?.maxTimestamp ?? .none > Timestamp(0)
+            else { return }
+        }
+        let indexed = maxTimestamp
+        (maxTimestamp, offsetOfMaxTimestamp) = (.none, baseOffset)
+        var scanner = BatchScanner(try file(), from: 0, to: size, window: LogLimits.scanWindow)
+        while let header = try scanner.header(), try scanner.batch(header).isCRCValid() {
+            updateMaxTimestamp(of: header)
+            scanner.skip(header)
+        }
+        // A corrupt batch, or a batch after it, may have the indexed timestamp.
+        if scanner.position < size { maxTimestamp = max(maxTimestamp, indexed) }
     }
 
     /// Returns true if the error means a corrupt or missing index, which rebuilding the index resolves.
