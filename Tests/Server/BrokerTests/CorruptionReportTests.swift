@@ -5,6 +5,7 @@ import TestSupport
 import Testing
 import Wire
 
+@testable import ReplicaRecovery
 @testable import Replicas
 @testable import RequestDispatch
 @testable import ServerCore
@@ -38,6 +39,28 @@ struct CorruptionReportTests {
         #expect(summaryAfterRefresh() == "")
         partition.markUnrepaired(at: 1)
         #expect(summaryAfterRefresh() == Self.line)
+        try resolve(resolution)
+        #expect(summaryAfterRefresh() == "")
+    }
+
+    @Test(arguments: [Resolution.truncation, .retention, .removal])
+    func `a finding of the scrubber ends when its segment leaves the log`(resolution: Resolution)
+        throws
+    {
+        let findings = ScrubFindings(
+            partition.replicaManager,
+            metrics: ScrubMetrics(registry: partition.context.node.metrics))
+        func isNew() -> Bool {
+            replica.loop.run(.seconds(2))
+            return findings.add(
+                .differing, to: .init(key: partition.key, baseOffset: 0), endingAt: 2)
+        }
+        let before = [isNew(), isNew()]
+        try resolve(resolution)
+        #expect(before + [isNew()] == [true, false, true])
+    }
+
+    private func resolve(_ resolution: Resolution) throws {
         switch resolution {
         case .repair: partition.removeCorruptRange(at: 1)
         case .truncation:
@@ -46,7 +69,6 @@ struct CorruptionReportTests {
         case .retention: _ = try partition.log.advanceLogStart(to: 2)
         case .removal: partition.replicaManager.partitions[partition.key] = nil
         }
-        #expect(summaryAfterRefresh() == "")
     }
 
     @Test func `a corrupt range stays in the report while its repair is retried`() {

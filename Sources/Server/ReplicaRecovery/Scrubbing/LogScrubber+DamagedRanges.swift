@@ -76,10 +76,9 @@ extension LogScrubber {
     ) {
         let partition = replicaManager.partitions[key]
         for start in previous.filter({ !damaged.contains($0) }).map(\.offsets.lowerBound) {
-            corruptSegments.remove(SegmentKey(key: key, baseOffset: start))
+            findings.remove(.corrupt, from: SegmentKey(key: key, baseOffset: start))
             partition?.removeCorruptRange(at: start)
         }
-        metrics.setCorruptSegments(corruptSegments.count)
         // Report only the missing ranges here. `watchCorruptRanges` reports a corrupt range after its repair has
         // failed.
         let lost = damaged.filter { $0.cause == .missing }

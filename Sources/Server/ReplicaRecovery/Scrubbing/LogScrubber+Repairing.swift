@@ -17,8 +17,8 @@ extension LogScrubber {
             scrubNext(in: partition.directory)
             return
         }
-        let isFirstReport = corruptSegments.insert(segmentKey(of: run)).inserted
-        metrics.setCorruptSegments(corruptSegments.count)
+        let isFirstReport = findings.add(
+            .corrupt, to: segmentKey(of: run), endingAt: run.scan.nextOffset)
         // A missing segment is not logged here, because the event `recordsMissing` reports it.
         if isFirstReport, !run.scan.isMissing {
             logCorruption("segmentCorrupt", run, corruption, corruption.reason)
@@ -140,7 +140,7 @@ extension LogScrubber {
         let partition = run.partition
         switch outcome {
         case .repaired:
-            clearCorruption(run)
+            findings.remove(.corrupt, from: segmentKey(of: run))
             partition.removeCorruptRange(at: corruption.offset)
             metrics.recordRepair()
             replicaManager.corruptionListener?.corruptionRepaired(in: partition.key)

@@ -61,20 +61,19 @@ final class LogScrubber {
     private var isRecheckScheduled = false
     /// The partitions whose logs are being synced so that an urgent check can start.
     private var checkpointing: Set<PartitionKey> = []
-    /// The corrupt segments that have been logged and are not repaired yet.
-    var corruptSegments: Set<SegmentKey> = []
+    /// The findings that have been logged and are not resolved yet.
+    let findings: ScrubFindings
     /// The leadership transfers of the leaders that have a corrupt range and are looking for a successor.
     var leadershipTransfers: [PartitionKey: LeadershipTransfer] = [:]
     var damageWatches: [PartitionKey: DamageWatch] = [:]
     /// The corrupt offsets that the health reports list. A partition has an entry while its report timer runs.
     var reportedCorruption: [PartitionKey: [Range<Offset>]] = [:]
-    /// The segments with valid checksums that differ from the leader's and have already been logged.
-    private var differing: Set<SegmentKey> = []
 
     init(replicaManager: ReplicaManager) {
         self.replicaManager = replicaManager
         gapChecker = GapChecker(replicaManager)
         metrics = ScrubMetrics(registry: replicaManager.context.node.metrics)
+        findings = ScrubFindings(replicaManager, metrics: metrics)
     }
 
     /// Starts a scrub round every `log.scrub.interval.ms`.
@@ -232,7 +231,7 @@ final class LogScrubber {
         case .success(.inProgress(let bytes)): throttle(run, after: bytes) { $0.step($1) }
         case .success(.intact(let bytes)):
             clearSuspectedRanges(run)
-            clearCorruption(run)
+            findings.remove(.corrupt, from: segmentKey(of: run))
             do throws(LogError) {
                 try run.partition.log.segmentVerified(scan)
             } catch {
@@ -298,11 +297,12 @@ final class LogScrubber {
     ) {
         run.comparison = nil
         switch outcome {
-        case .same: differing.remove(segmentKey(of: run))
+        case .same: findings.remove(.differing, from: segmentKey(of: run))
         case .unknown: break
         case .differs(let from, let end):
             guard run.partition.log.containsSegment(run.scan) else { break }
-            guard differing.insert(segmentKey(of: run)).inserted else { break }
+            guard findings.add(.differing, to: segmentKey(of: run), endingAt: run.scan.nextOffset)
+            else { break }
             context.node.log.error(
                 "replicasDiffer",
                 [
@@ -310,23 +310,10 @@ final class LogScrubber {
                     "from": from.rawValue, "below": end.rawValue,
                 ])
         }
-        metrics.setDifferingSegments(differing.count)
         scrubNext(in: run.partition.directory)
     }
 
     func segmentKey(of run: SegmentScrub) -> SegmentKey {
         SegmentKey(key: run.partition.key, baseOffset: run.scan.baseOffset)
-    }
-
-    /// Removes a segment from `corruptSegments` because it is intact again.
-    func clearCorruption(_ run: SegmentScrub) {
-        guard corruptSegments.remove(segmentKey(of: run)) != nil else { return }
-        metrics.setCorruptSegments(corruptSegments.count)
-    }
-
-    /// Removes all of a partition's segments from `corruptSegments` because its log was replaced.
-    func clearCorruption(_ key: PartitionKey) {
-        corruptSegments = corruptSegments.filter { $0.key != key }
-        metrics.setCorruptSegments(corruptSegments.count)
     }
 }

@@ -1,0 +1,78 @@
+internal import LogStorage
+internal import Model
+internal import Ports
+internal import Replicas
+internal import ServerCore
+
+/// The segments of one event loop in which the scrubber has found a fault, and the gauges that count these segments.
+/// A finding ends when a check finds the segment intact, or when the segment is no longer part of a log on this broker.
+final class ScrubFindings {
+    enum Kind: Hashable {
+        case corrupt
+        /// The segment has valid checksums, but its batches differ from the leader's.
+        case differing
+    }
+
+    private struct Finding: Hashable {
+        let kind: Kind
+        let segment: LogScrubber.SegmentKey
+    }
+
+    private static let expiryCheckInterval = Duration.seconds(1)
+
+    private unowned let replicaManager: ReplicaManager
+    private let context: ShardContext
+    private let metrics: ScrubMetrics
+    /// The offset after the segment of each finding.
+    private var segmentEnds: [Finding: Offset] = [:]
+    private var isExpiryCheckScheduled = false
+
+    init(_ replicaManager: ReplicaManager, metrics: ScrubMetrics) {
+        self.replicaManager = replicaManager
+        self.metrics = metrics
+        context = replicaManager.context
+    }
+
+    /// Adds a finding. Returns true if the finding is new, so that the caller must log it.
+    func add(_ kind: Kind, to segment: LogScrubber.SegmentKey, endingAt end: Offset) -> Bool {
+        defer { findingsChanged() }
+        return segmentEnds.updateValue(end, forKey: Finding(kind: kind, segment: segment)) == nil
+    }
+
+    func remove(_ kind: Kind, from segment: LogScrubber.SegmentKey) {
+        guard segmentEnds.removeValue(forKey: Finding(kind: kind, segment: segment)) != nil else {
+            return
+        }
+        findingsChanged()
+    }
+
+    /// Removes all findings of a partition, because its log was replaced.
+    func removeAll(of key: PartitionKey) {
+        segmentEnds = segmentEnds.filter { $0.key.segment.key != key }
+        findingsChanged()
+    }
+
+    /// Updates the gauges, and checks periodically whether the segments still exist. The periodic check covers every
+    /// way in which a segment can disappear: retention, tiering, truncation and the removal of the replica.
+    private func findingsChanged() {
+        metrics.setCorruptSegments(segmentEnds.keys.count { $0.kind == .corrupt })
+        metrics.setDifferingSegments(segmentEnds.keys.count { $0.kind == .differing })
+        guard !segmentEnds.isEmpty, !isExpiryCheckScheduled else { return }
+        isExpiryCheckScheduled = true
+        context.loop.scheduleTimer(at: context.loop.now + Self.expiryCheckInterval) { [weak self] in
+            guard let self, !context.isClosed else { return }
+            isExpiryCheckScheduled = false
+            removeFindingsOfDeletedSegments()
+        }
+    }
+
+    private func removeFindingsOfDeletedSegments() {
+        segmentEnds = segmentEnds.filter { finding, end in
+            guard let log = replicaManager.partitions[finding.segment.key]?.log else {
+                return false
+            }
+            return end > log.logStartOffset && finding.segment.baseOffset < log.logEndOffset
+        }
+        findingsChanged()
+    }
+}
