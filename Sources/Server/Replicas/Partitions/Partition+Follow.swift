@@ -25,10 +25,7 @@ extension Partition {
         // then report a divergence above the true offset, so this broker sets its whole log aside (decision 0301). The
         // exception is a replica in the ISR or the ELR, which has all committed records and must keep them.
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
-        let isElectable = context.image.partition(key).map {
-            $0.isr.contains(context.nodeID) || $0.eligibleLeaderReplicas.contains(context.nodeID)
-        }
-        let keepsPrefix = !isUnexamined || isElectable != false
+        let keepsPrefix = !isUnexamined || isElectable
         let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)
         let impact = impact(ofTruncatingTo: target, leader: follower.leader)
         try setAside(Removal(reason: .truncation, impact: impact, offset: target)) {

@@ -78,12 +78,6 @@ extension Partition {
         replacedLogs.removeAll { $0.end <= end }
     }
 
-    /// True if this replica is in the ISR or the ELR, according to this broker's metadata.
-    var isElectable: Bool {
-        assigned.inSyncReplicas.contains(context.nodeID)
-            || context.image.partition(key)?.eligibleLeaderReplicas.contains(context.nodeID) == true
-    }
-
     /// Returns true if an offset between `start` and the end of the batches in `records` has no record.
     private static func lacksRecords(_ records: SharedBytes, from start: Offset) throws(LogError)
         -> Bool

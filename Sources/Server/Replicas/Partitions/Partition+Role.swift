@@ -1,5 +1,7 @@
+internal import Metadata
 package import Model
 package import Replication
+internal import ServerCore
 
 extension Partition {
     /// The replica's role in the current leader epoch.
@@ -23,6 +25,13 @@ extension Partition {
         case .leader: .leader
         case .follower(let follower): .follower(of: follower.leader)
         }
+    }
+
+    /// True if this replica is in the ISR or the ELR, according to this broker's metadata. Such a replica has all
+    /// committed records.
+    var isElectable: Bool {
+        assigned.inSyncReplicas.contains(context.nodeID)
+            || context.image.partition(key)?.eligibleLeaderReplicas.contains(context.nodeID) == true
     }
 
     package var highWatermark: Offset {
