@@ -31,7 +31,7 @@ public final class BrokerServer: Sendable {
     let cluster: LoopBound<ControlPlane>
     let logMaintenance: LoopBound<LogMaintenanceScheduler>
     private let setAsideMonitor: SetAsideMonitor
-    private let diskUsageMonitor: DiskUsageMonitor
+    private let diskSpaceMonitor: DiskSpaceMonitor
     let brokerStorage: BrokerStorage
     let remoteLogs: RemoteLogService?
     private let mirroring: ClusterMirrorBackend?
@@ -103,13 +103,14 @@ public final class BrokerServer: Sendable {
         (self.node, remoteLogs, mirroring) = (node, backends.remoteLogs, backends.mirroring)
         let brokerStorage = BrokerStorage(directories: checked.handles)
         self.brokerStorage = brokerStorage
-        diskUsageMonitor = DiskUsageMonitor(node: node, directories: checked.directories)
         let group = ShardGroup(
             node.world.dataLoops.enumerated().map { index, loop in
                 Shard(index: index, loop: loop, node: node, storage: brokerStorage)
             })
         let shards = group.shards
         self.shards = shards
+        diskSpaceMonitor = DiskSpaceMonitor(
+            node: node, directories: checked.directories, shards: group.logOwners)
         let listening = node.world.controllerListenerLoop.map { loop in
             Shard(index: shards.count, loop: loop, node: node, storage: brokerStorage)
         }
@@ -176,7 +177,7 @@ public final class BrokerServer: Sendable {
         let loading = StartupLogLoader(
             node: node, shards: group.logReceivers, directories: directories,
             now: node.world.dataLoops[0].wallTime
-        ) { [setAsideMonitor] outcome in
+        ) { [setAsideMonitor, diskSpaceMonitor] outcome in
             cluster.post { controlPlane in
                 node.remainingLogCount = 0
                 if let fault = outcome.errorMessage {
@@ -186,11 +187,12 @@ public final class BrokerServer: Sendable {
                 // Persist any data loss before rewriting the checkpoints, which are the evidence of that loss.
                 controlPlane.logsLoaded(after: outcome.previousRun)
                 logMaintenance.take().start()
+                diskSpaceMonitor.logsLoaded(in: directories)
                 setAsideMonitor.start()
             }
         }
-        cluster.post { [socketServer, diskUsageMonitor] controlPlane in
-            diskUsageMonitor.start()
+        cluster.post { [socketServer, diskSpaceMonitor] controlPlane in
+            diskSpaceMonitor.start()
             controlPlane.failed = failed
             if node.configuration.isController {
                 logMaintenance.take().metadataEnd = { [weak quorum = controlPlane.quorum] in
@@ -365,9 +367,8 @@ public final class BrokerServer: Sendable {
         let (socketServer, metricsListener) = (socketServer, metricsListener)
         let (dedicatedMetricsListener, denials) = (dedicatedMetricsListener, node.denials)
         setAsideMonitor.stop()
-        diskUsageMonitor.stop()
         node.log.info("stopping", ["node": node.configuration.nodeID.rawValue])
-        cluster.post { [remoteLogs] controlPlane in
+        cluster.post { [remoteLogs, diskSpaceMonitor] controlPlane in
             let epoch = controlPlane.lifecycle?.epoch ?? .none
             controlPlane.shutDown {
                 remoteLogs?.close()
@@ -375,6 +376,7 @@ public final class BrokerServer: Sendable {
                 metricsListener?.close()
                 dedicatedMetricsListener?.close()
                 denials?.endInterval()
+                diskSpaceMonitor.stop()
                 logMaintenance.take().closeLogs(epoch: epoch, done)
             }
         }

@@ -4,6 +4,7 @@ internal import Controller
 package import InternalRecords
 package import KRaftServer
 package import LogManager
+internal import LogStorage
 package import Metadata
 package import Model
 package import Ports
@@ -254,10 +255,7 @@ package final class ControlPlane {
     /// Takes a directory offline after its registration file could not be written, so that a restart does not rely on
     /// the stale file.
     private func registrationWriteFailed(in handle: LogDirectoryHandle, _ cause: FileError) {
-        guard handle.fail() else { return }
-        node.log.error("logDirectoryFailed", ["directory": handle.path, "cause": cause])
-        for owner in logOwners { owner.post { $0.goOffline(handle.id) } }
-        directoryFailed(handle.id)
+        handle.fail(.file(cause), log: node.log, notifying: logOwners[0])
     }
 
     /// Withdraws the stored registration before the broker requests a controlled shutdown. If the process is killed

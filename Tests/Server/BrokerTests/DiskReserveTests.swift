@@ -116,10 +116,10 @@ struct DiskReserveTests {
         #expect(!handle.markFull())
         while try reserve.release(for: .metadata) {}
         system.free = 4 << 20
-        #expect(try !handle.recheckFreeSpace(on: system))
+        #expect(try !handle.applyMeasurement(FileSystemUsage(at: "/data", on: system)))
         #expect(handle.isFull)
         system.free = 5 << 20
-        #expect(try handle.recheckFreeSpace(on: system))
+        #expect(try handle.applyMeasurement(FileSystemUsage(at: "/data", on: system)))
         #expect(!handle.isFull)
         #expect(reserve.missingBytes == 0)
     }

@@ -43,7 +43,7 @@ struct FutureReplicaTests {
         replica.loop.run(.seconds(1))
         #expect(replica.partition.future == nil)
         #expect(try replica.leftoverDirectories() == [])
-        #expect(try target.recheckFreeSpace(on: replica.disk))
+        #expect(try target.applyMeasurement(FileSystemUsage(at: target.path, on: replica.disk)))
         #expect(isMove || replica.partition.corruptRanges.map(\.isUnrepaired) == [true])
     }
 

@@ -47,6 +47,18 @@ struct SegmentDeletionTests {
         loop.run(.hours(1))
         #expect(disk.exists("/data/orders-0/00000000000000000000.log"))
     }
+
+    @Test(arguments: ["rename", "syncDirectory"])
+    func `an I/O error during the removal of a replica takes the log directory offline`(
+        failing: String
+    ) throws {
+        let replica = try VirtualReplica(1)
+        replica.disk.fault = { operation, _ in operation == failing ? .failed : nil }
+        replica.shard.replicaManager.partitions[replica.partition.key] = nil
+        replica.shard.replicaManager.placement.discard(replica.partition)
+        replica.loop.run(.seconds(1))
+        #expect(replica.directories.map(\.isOffline) == [true, false])
+    }
 }
 
 @Suite("Recovery point after truncation")

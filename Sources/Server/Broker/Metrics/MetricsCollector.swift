@@ -48,7 +48,7 @@ package final class MetricsCollector {
         self.shards = shards
         self.loop = loop
         partitionEnds = PartitionEndClient(node: node, shards: shards, on: loop)
-        diskSpace = DiskSpaceSeries(node: node, directories: storage.directories, on: loop)
+        diskSpace = DiskSpaceSeries(node: node, directories: storage.directories)
         health = HealthSeries(node: node, shards: shards, storage: storage, on: loop)
         derived = DerivedSeries(startedAt: loop.clock)
     }
@@ -59,7 +59,6 @@ package final class MetricsCollector {
         waiting.append(done)
         guard waiting.count == 1 else { return }
         let began = loop.clock
-        diskSpace.refresh()
         let parts = ResultCollector<[MetricSample]>(count: 2) { [self] in
             finish($0.flatMap(\.self), began: began)
         }
@@ -126,7 +125,7 @@ package final class MetricsCollector {
         samples.append(MetricSample(MetricCatalog.brokerState, [], Int64(node.state.rawValue)))
         samples.append(MetricSample(MetricCatalog.clusterID, [node.clusterID], 1))
         samples += node.processStats()?.samples ?? []
-        samples += diskSpace.samples + collected
+        samples += diskSpace.samples(at: loop.now) + collected
         guard !includesNames else {
             return PrometheusEncoder.render(samples + node.clientTelemetry.samples(at: now))
         }

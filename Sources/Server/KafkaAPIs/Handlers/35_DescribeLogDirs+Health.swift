@@ -59,7 +59,7 @@ extension Shard {
             let text = NodeObservations(of: node, storage, shards, on: loop).json.text()
             done(RawTaggedField(tag: NodeObservations.tag, data: SharedBytes(utf8: text)))
         }
-        DiskUsageMonitor.refresh(storage.directories, of: node, on: loop, then: respondAfterScans)
+        DiskSpaceMonitor.refresh(storage.directories, of: node, on: loop, then: respondAfterScans)
     }
 }
 

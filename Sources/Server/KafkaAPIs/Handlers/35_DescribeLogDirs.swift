@@ -51,13 +51,14 @@ enum DescribeLogDirsHandler {
             shard.context.image.metadataVersion.hasCordonedDirectories
             ? shard.context.brokerSettings.cordonedLogDirs : CordonedLogDirs()
         var replicas: [ReplicaSize] = []
-        var spaces: [DirectorySpace] = []
+        let (node, loop) = (shard.context.node, shard.context.loop)
         let sizesAndSpaces = ResultCollector<Bool>(count: 2) { _ in
             var response = DescribeLogDirsResponse()
-            response.results = zip(storage.directories, spaces).map { directory, space in
+            response.results = storage.directories.map { directory in
+                let space = node.health.directory(at: directory.path, now: loop.now).bytes
                 var result = result(
                     of: directory, space, replicas.filter { $0.path == directory.path })
-                result.logDir = shard.context.node.world.absolutePath(directory.path)
+                result.logDir = node.world.absolutePath(directory.path)
                 result.isCordoned = result.errorCode == .none && cordoned.contains(directory.path)
                 return result
             }
@@ -74,10 +75,7 @@ enum DescribeLogDirsHandler {
                 bound.run { $0.record(index, sizes) }
             }
         }
-        DiskSpaceQuery.run(
-            of: storage.directories, on: shard.context.loop, shard.context.node.world.fileSystem
-        ) { measured in
-            spaces = measured
+        DiskSpaceMonitor.refresh(storage.directories, of: node, on: loop) {
             sizesAndSpaces.record(1, true)
         }
     }
@@ -92,13 +90,13 @@ enum DescribeLogDirsHandler {
     }
 
     private static func result(
-        of directory: LogDirectoryHandle, _ space: DirectorySpace, _ replicas: [ReplicaSize]
+        of directory: LogDirectoryHandle, _ space: Capacity?, _ replicas: [ReplicaSize]
     ) -> Directory {
         guard !directory.isOffline else {
             return Directory(errorCode: .kafkaStorageError, logDir: directory.path)
         }
         var result = Directory(
-            logDir: directory.path, totalBytes: space.total, usableBytes: space.usable)
+            logDir: directory.path, totalBytes: space?.total ?? -1, usableBytes: space?.free ?? -1)
         for replica in replicas {
             if result.topics.last?.name != replica.name.topic {
                 result.topics.append(.init(name: replica.name.topic))

@@ -48,14 +48,17 @@ package final class LogDirectoryHandle: Sendable {
     }
 
     /// Schedules an fsync of the log directory itself. All calls that are made before the fsync starts share that
-    /// fsync.
-    package func scheduleDirectorySync(
-        on fileSystem: any FileSystem, failed: @escaping @Sendable (FileError) -> Void
-    ) {
+    /// fsync. A failed fsync takes the directory offline.
+    package func scheduleDirectorySync(_ node: Node, notifying shard: LoopBound<any LogMaintainer>)
+    {
         guard !isSyncDue.exchange(true, ordering: .acquiringAndReleasing) else { return }
         background.perform { [self] in
             isSyncDue.store(false, ordering: .releasing)
-            do throws(FileError) { try fileSystem.syncDirectory(path) } catch { failed(error) }
+            do throws(FileError) {
+                try node.world.fileSystem.syncDirectory(path)
+            } catch {
+                fail(.file(error), log: node.log, notifying: shard)
+            }
         }
     }
 
@@ -115,9 +118,9 @@ package final class LogDirectoryHandle: Sendable {
             extraInodes: reserve?.missingInodes ?? 0)
     }
 
-    /// Measures the disk. Clears the full state and returns true if enough space is free again. Blocks on disk I/O.
-    func recheckFreeSpace(on fileSystem: any FileSystem) throws(FileError) -> Bool {
-        let usage = try FileSystemUsage(at: path, on: fileSystem)
+    /// Applies a measurement of the disk. Clears the full state and returns true if enough space is free again. Blocks
+    /// on disk I/O.
+    func applyMeasurement(_ usage: FileSystemUsage) throws(FileError) -> Bool {
         low.store(usage.pressure >= .low, ordering: .relaxed)
         guard isFull, hasSpaceForAppends(usage) else { return false }
         try reserve?.allocate()
@@ -169,7 +172,24 @@ package final class LogDirectoryHandle: Sendable {
         }
     }
 
-    /// Marks the directory as failed. Returns true if it had not failed before.
+    /// Takes the directory offline after an I/O error. Every component of a running broker reports its failures here,
+    /// on any thread. Only the first failure has an effect.
+    ///
+    /// - Parameter shard: Any shard. It takes the replicas of all shards offline, and informs the controller.
+    package func fail(
+        _ cause: LogError, in partition: TopicPartition? = nil, log: Log,
+        notifying shard: LoopBound<any LogMaintainer>
+    ) {
+        guard fail() else { return }
+        var fields: LogFields = ["directory": path]
+        if let partition { fields.append("partition", partition) }
+        fields.append("cause", cause)
+        log.error("logDirectoryFailed", fields)
+        shard.run { [id] in $0.directoryFailed(id) }
+    }
+
+    /// Marks the directory as failed, and notifies no other component. This suffices only at startup, before any
+    /// replica uses the directory. Returns true if the directory had not failed before.
     package func fail() -> Bool {
         defer { journal?.close() }
         return !failed.exchange(true, ordering: .acquiringAndReleasing)

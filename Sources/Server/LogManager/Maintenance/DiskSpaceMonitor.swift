@@ -1,82 +1,166 @@
 internal import LogStorage
 internal import Model
-internal import Ports
-internal import ServerCore
+package import Ports
+package import ServerCore
+internal import Synchronization
 internal import Telemetry
 
-/// A monitor that measures the free bytes and inodes of each log directory every second. It makes the shards free space
-/// in a directory that is low on either resource, and reopens a full directory for writes. Runs on the metadata loop.
-final class DiskSpaceMonitor {
-    static let interval = Duration.seconds(1)
+/// The monitor that measures the free bytes and inodes of each directory every second. The health model, the metrics
+/// and DescribeLogDirs read its measurements from `NodeHealth`.
+///
+/// Once the logs are open, the monitor also makes the shards free space in a directory that is low on either resource,
+/// and reopens a full directory for writes. Its timer runs on the metadata loop. Each measurement runs on the
+/// directory's background thread, so that a hung disk blocks no event loop.
+package final class DiskSpaceMonitor: Sendable {
+    private static let interval = Duration.seconds(1)
     /// The number of checks between two retention passes while a directory is low on space. A full directory causes a
     /// pass in every check.
     private static let checksPerRetentionPass = 10
+    /// How long `refresh` waits for a directory whose background thread is busy.
+    private static let refreshTimeout = Duration.milliseconds(500)
 
     private let node: Node
+    /// All directories, including a separate metadata log directory.
     private let directories: [LogDirectoryHandle]
     private let shards: [LoopBound<any LogMaintainer>]
     private let gauge: Gauge
-    /// The directories whose background thread has yet to finish a measurement.
-    private var measuring: Set<DirectoryID> = []
-    /// The number of consecutive checks in which a directory was low on space.
-    private var lowCheckCount = 0
+    /// The directories that hold replicas. The list is empty until their journals are replayed and their logs are open.
+    private let loadedDirectories = Mutex<[LogDirectoryHandle]>([])
+    private let isStopped = Atomic<Bool>(false)
 
-    init(node: Node, directories: [LockedLogDirectory], shards: [LoopBound<any LogMaintainer>]) {
+    /// Creates the monitor and takes the first measurements. Blocks on disk I/O.
+    package init(
+        node: Node, directories: [LockedLogDirectory], shards: [LoopBound<any LogMaintainer>]
+    ) {
         self.node = node
         self.directories = directories.map(\.handle)
         self.shards = shards
         gauge = node.metrics.gauge(MetricCatalog.fullDirectories)
+        for directory in self.directories {
+            Self.measure(directory, of: node, at: node.world.metadataLoop.clock)
+        }
     }
 
-    func check() {
-        let online = directories.filter { !$0.isOffline }
-        let fullCount = online.count(where: \.isFull)
-        gauge.set(Int64(fullCount))
-        if online.contains(where: \.isLowOnSpace) {
-            let runsRetention = fullCount > 0 || lowCheckCount % Self.checksPerRetentionPass == 0
-            lowCheckCount += 1
-            for shard in shards {
-                shard.post { shard in
-                    shard.endDeleteDelays()
-                    if runsRetention { shard.begin(.retention) }
+    /// Starts the periodic measurements. Call this method on the metadata loop.
+    package func start() { scheduleCheck(lowCheckCount: 0) }
+
+    /// Permits the monitor to free space in `directories`, and to reopen these directories for writes.
+    package func logsLoaded(in directories: [LockedLogDirectory]) {
+        loadedDirectories.withLock { $0 = directories.map(\.handle) }
+    }
+
+    package func stop() { isStopped.store(true, ordering: .releasing) }
+
+    /// - Parameter lowCheckCount: The number of consecutive checks in which a directory was low on space.
+    private func scheduleCheck(lowCheckCount: Int) {
+        let loop = node.world.metadataLoop
+        loop.scheduleTimer(at: loop.now + Self.interval) { [self] in
+            guard !isStopped.load(ordering: .acquiring) else { return }
+            let loaded = loadedDirectories.withLock { $0 }.filter { !$0.isOffline }
+            gauge.set(Int64(loaded.count(where: \.isFull)))
+            let isLow = loaded.contains(where: \.isLowOnSpace)
+            if isLow { freeSpace(in: loaded, lowCheckCount: lowCheckCount) }
+            for directory in Self.beginMeasurements(of: directories, node) {
+                let isLoaded = loaded.contains { $0 === directory }
+                directory.background.perform { [self, now = loop.now] in
+                    guard let usage = Self.measure(directory, of: node, at: now), isLoaded else {
+                        return
+                    }
+                    apply(usage, to: directory)
                 }
             }
-        } else {
-            lowCheckCount = 0
+            scheduleCheck(lowCheckCount: isLow ? lowCheckCount + 1 : 0)
+        }
+    }
+
+    private func freeSpace(in directories: [LogDirectoryHandle], lowCheckCount: Int) {
+        let full = directories.filter(\.isFull)
+        let runsRetention = !full.isEmpty || lowCheckCount % Self.checksPerRetentionPass == 0
+        for shard in shards {
+            shard.post { shard in
+                shard.endDeleteDelays()
+                if runsRetention { shard.begin(.retention) }
+            }
         }
         // Start a journal round in each full directory. The files of a deleted log stay open until a round has synced
         // them, and their space becomes free only when they are closed.
-        for handle in online where handle.isFull {
-            handle.journal?.requestRound(on: node.world.metadataLoop)
-        }
-        for handle in online where measuring.insert(handle.id).inserted { measure(handle) }
+        for directory in full { directory.journal?.requestRound(on: node.world.metadataLoop) }
     }
 
-    /// Opens a journal that could not be opened at startup because the disk was full. If this attempt fails, commits in
-    /// the directory continue to sync their segments.
-    private static func openJournal(of handle: LogDirectoryHandle, _ node: Node) {
-        do throws(LogError) {
-            try handle.openJournal(node)
+    /// Updates the directory's state. If a full directory has space again, this method also opens a journal that could
+    /// not be opened at startup. Blocks on disk I/O.
+    private func apply(_ usage: FileSystemUsage, to directory: LogDirectoryHandle) {
+        do throws(FileError) {
+            guard try directory.applyMeasurement(usage) else { return }
         } catch {
-            node.log.error("journalOpenFailed", ["directory": handle.path, "cause": error])
+            return Self.logFailedCheck(of: directory, error, node)
+        }
+        node.log.info("diskSpaceAvailable", ["directory": directory.path])
+        do throws(LogError) {
+            try directory.openJournal(node)
+        } catch {
+            directory.fail(error, log: node.log, notifying: shards[0])
         }
     }
 
-    /// Measures free space on the directory's background thread, so that a hung disk does not block the loop.
-    private func measure(_ handle: LogDirectoryHandle) {
-        let (node, fileSystem, log) = (node, node.world.fileSystem, node.log)
-        let me = LoopBound(self, on: node.world.metadataLoop)
-        handle.background.perform {
-            defer { me.post { _ = $0.measuring.remove(handle.id) } }
-            do throws(FileError) {
-                guard try handle.recheckFreeSpace(on: fileSystem) else { return }
-                log.info("diskSpaceAvailable", ["directory": handle.path])
-                Self.openJournal(of: handle, node)
-            } catch {
-                log.write(
-                    .warn, "freeSpaceCheckFailed", peer: handle.path,
-                    ["directory": handle.path, "cause": error])
+    // MARK: Measuring
+
+    /// Measures the directories now, for a request that reports their space. Calls `done` on `loop` when all
+    /// directories have been measured or the time is up.
+    package static func refresh(
+        _ directories: [LogDirectoryHandle], of node: Node, on loop: any EventLoop,
+        then done: @escaping () -> Void
+    ) {
+        let due = beginMeasurements(of: directories, node)
+        guard !due.isEmpty else { return done() }
+        var (remaining, completion) = (due.count, Optional(done))
+        let timer = loop.scheduleTimer(at: loop.now + refreshTimeout) { completion.take()?() }
+        let measured = LoopBound(
+            {
+                remaining -= 1
+                guard remaining == 0, let finish = completion.take() else { return }
+                loop.cancelTimer(timer)
+                finish()
+            }, on: loop)
+        for directory in due {
+            directory.background.perform { [now = loop.now] in
+                measure(directory, of: node, at: now)
+                measured.post { $0() }
             }
         }
+    }
+
+    /// Returns the directories that the caller must measure. A directory has at most one pending measurement, so that
+    /// a hung disk accumulates no work.
+    private static func beginMeasurements(of directories: [LogDirectoryHandle], _ node: Node)
+        -> [LogDirectoryHandle]
+    {
+        directories.filter { !$0.isOffline && node.health.beginMeasurement(of: $0.path) }
+    }
+
+    /// Measures a directory, and stores the result in the node's health state. Returns nil if the measurement has
+    /// failed. Blocks on disk I/O.
+    @discardableResult
+    private static func measure(_ directory: LogDirectoryHandle, of node: Node, at now: Instant)
+        -> FileSystemUsage?
+    {
+        var usage: FileSystemUsage?
+        do throws(FileError) {
+            usage = try FileSystemUsage(at: directory.path, on: node.world.fileSystem)
+        } catch {
+            logFailedCheck(of: directory, error, node)
+        }
+        node.health.endMeasurement(
+            of: directory.path, bytes: usage.map { ($0.totalBytes, $0.freeBytes) },
+            inodes: usage?.inodes.map { ($0.total, $0.free) }, at: now)
+        return usage
+    }
+
+    private static func logFailedCheck(
+        of directory: LogDirectoryHandle, _ error: FileError, _ node: Node
+    ) {
+        node.log.write(
+            .warn, "freeSpaceCheckFailed", peer: directory.path,
+            ["directory": directory.path, "cause": error])
     }
 }

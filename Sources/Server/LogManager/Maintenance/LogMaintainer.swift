@@ -26,10 +26,9 @@ package protocol LogMaintainer: AnyObject, SendableMetatype {
     func shrinkLaggingISRs(maxLag: Duration)
     /// Takes the replicas of a stalled directory out of their ISRs.
     func leaveISRs(inStalled directory: DirectoryID)
-    /// Takes the replicas of a failed directory offline.
-    func goOffline(_ directory: DirectoryID)
-    /// Reports a failed directory to the controller.
-    func reportFailure(of directory: DirectoryID)
+    /// Takes the replicas of a failed directory offline on all shards, and reports the directory to the controller.
+    /// Only `LogDirectoryHandle` calls this method.
+    func directoryFailed(_ directory: DirectoryID)
     /// Closes every log, then calls `done` with the offsets to checkpoint and the directories in which a log failed to
     /// close.
     func closeLogs(_ done: @escaping (CheckpointOffsetCollector.Offsets, Set<DirectoryID>) -> Void)

@@ -27,7 +27,6 @@ package final class LogMaintenanceScheduler {
     private var collectionCount = 0
     /// For each checkpoint file, the sequence number of the newest completed offset collection.
     private var newestCollection: [OffsetCheckpoint.Kind: Int] = [:]
-    private let space: DiskSpaceMonitor
     /// The earliest time for the next periodic high watermark checkpoint of each directory.
     private var nextHighWatermarkCheckpoint: [DirectoryID: Instant] = [:]
 
@@ -41,7 +40,6 @@ package final class LogMaintenanceScheduler {
         self.shards = shards
         self.directories = directories
         loop = node.world.metadataLoop
-        space = DiskSpaceMonitor(node: node, directories: directories, shards: shards)
     }
 
     /// Starts the periodic tasks. Called once all logs are open.
@@ -55,7 +53,6 @@ package final class LogMaintenanceScheduler {
         repeatEvery(configuration.recoveryPointInterval) { $0.checkpointRecovery() }
         repeatEvery(configuration.logStartCheckpointInterval) { $0.checkpoint(.logStart) }
         repeatEvery(Self.descriptorCheckInterval) { $0.checkDescriptors() }
-        repeatEvery(DiskSpaceMonitor.interval) { $0.space.check() }
         repeatEvery(Self.activeSegmentCheckInterval) { scheduler in
             for shard in scheduler.shards { shard.post { $0.begin(.activeSegments) } }
         }
@@ -87,7 +84,7 @@ package final class LogMaintenanceScheduler {
 
     /// Returns the owner that runs the rounds of a directory's journal on all shards.
     private func journalOwner(of open: LockedLogDirectory) -> Journal.Owner {
-        let (shards, me) = (shards, LoopBound(self, on: loop))
+        let (shards, log) = (shards, node.log)
         return Journal.Owner { loop, completion in
             let results = LoopBound(
                 ResultCollector<Bool>(count: shards.count) { completion(!$0.contains(false)) },
@@ -100,7 +97,7 @@ package final class LogMaintenanceScheduler {
                 }
             }
         } failed: { error in
-            me.post { $0.failDirectory(open, "logDirectoryFailed", "\(error)") }
+            open.handle.fail(.file(error), log: log, notifying: shards[0])
         }
     }
 
@@ -122,7 +119,7 @@ package final class LogMaintenanceScheduler {
         }
     }
 
-    /// Closes the journals, whose owners refer to this scheduler.
+    /// Closes the journals, whose owners refer to the shards.
     package func closeJournals() {
         for open in directories { open.handle.journal?.close() }
     }
@@ -284,8 +281,7 @@ package final class LogMaintenanceScheduler {
 
     private func handleWriteFailure(_ open: LockedLogDirectory, _ error: FileError) {
         guard error.kind == .noSpace else {
-            failDirectory(open, "checkpointWriteFailed", "\(error)")
-            return
+            return open.handle.fail(.file(error), log: node.log, notifying: shards[0])
         }
         guard open.handle.ranOutOfSpace(for: .recovery, log: node.log) else { return }
         node.log.error("diskFull", ["directory": open.handle.path, "cause": error])
@@ -312,15 +308,6 @@ package final class LogMaintenanceScheduler {
     private func checkDescriptors() {
         guard node.world.fileSystem.descriptorPressure > .ample else { return }
         shards[0].post { $0.releaseDescriptorsIfDue() }
-    }
-
-    /// Takes an unreliable or inaccessible directory offline and notifies the controller, which elects other leaders.
-    private func failDirectory(_ open: LockedLogDirectory, _ event: StaticString, _ cause: String) {
-        guard open.handle.fail() else { return }
-        node.log.error("\(event)", ["directory": open.handle.path, "cause": cause])
-        let id = open.handle.id
-        for shard in shards { shard.post { $0.goOffline(id) } }
-        shards[0].post { $0.reportFailure(of: id) }
     }
 
     // MARK: Shutdown

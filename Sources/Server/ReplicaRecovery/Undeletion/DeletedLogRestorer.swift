@@ -88,10 +88,7 @@ package final class DeletedLogRestorer: DeletedLogListener {
             add(
                 partition.name, of: topic, state, at: .renamed(path: path, round: directory.round),
                 to: directory)
-            directory.scheduleDirectorySync(on: context.node.world.fileSystem) {
-                [log = context.node.log] error in
-                log.error("directorySyncFailed", ["path": directory.path, "cause": error])
-            }
+            replicaManager.scheduleSync(of: directory)
             context.node.log.info(
                 "replicaRemoved", ["partition": partition.name, "isRetained": true])
             return true

@@ -40,9 +40,8 @@ package final class LogMaintenance: LogMaintainer {
 
     package func releaseDescriptorsIfDue() { replicaManager.descriptors.beginRoundsIfDue() }
 
-    package func goOffline(_ directory: DirectoryID) { replicaManager.goOffline(directory) }
-
-    package func reportFailure(of directory: DirectoryID) {
+    package func directoryFailed(_ directory: DirectoryID) {
+        for peer in replicaManager.peers { peer.post { $0.goOffline(directory) } }
         context.controlPlane?.run { $0.directoryFailed(directory) }
     }
 

@@ -42,8 +42,8 @@ package final class ReplicaLifecycleManager {
         failedToOpen.filter { replicaManager.partitions[$0] == nil }
     }
 
-    /// Removes replicas that the image does not assign to this broker. The files of an
-    /// unknown topic are kept as stray logs, because the broker cannot tell a deleted topic from lost metadata.
+    /// Removes replicas that the image does not assign to this broker. The files of an unknown topic are kept as stray
+    /// logs, unless the broker has replayed the topic's deletion, because the metadata may have lost that topic.
     package func reconcile() {
         mustReconcile = false
         for partition in replicaManager.partitionsInOrder {
@@ -53,16 +53,22 @@ package final class ReplicaLifecycleManager {
             // If the metadata never assigned these records to this broker, it has gone back to an earlier state.
             let isUnknown =
                 partition.log.size > 0 && !context.node.replicaHistory.wasAssigned(partition.key)
-            discard(partition, isStray: state == nil || isUnknown)
+            discard(
+                partition, isStray: state == nil ? !isKnownToBeDeleted(partition.key) : isUnknown)
         }
         for (key, _) in unreadable.sorted(by: { $0.value.name < $1.value.name })
         where context.image.partition(key)?.replicas.contains(context.nodeID) != true {
-            removeUnplaceable(key, isStray: context.image.partition(key) == nil)
+            removeUnplaceable(
+                key, isStray: context.image.partition(key) == nil && !isKnownToBeDeleted(key))
         }
         for mark in moveMarkers
         where context.image.partition(mark.key)?.replicas.contains(context.nodeID) != true {
             removeMoveMarkers(of: mark.key)
         }
+    }
+
+    private func isKnownToBeDeleted(_ key: PartitionKey) -> Bool {
+        !context.isDeletionHeld && context.node.replicaHistory.wasDeleted(key.topicID)
     }
 
     package func apply(_ change: MetadataDelta.ChangedPartition) {
@@ -392,13 +398,13 @@ package final class ReplicaLifecycleManager {
         do throws(LogError) {
             let path = try renaming(UUID.random { context.node.world.entropy.next() })
             guard path != nil else { return nil }
-            directory.scheduleDirectorySync(on: context.node.world.fileSystem) {
-                [log = context.node.log] error in
-                log.error("directorySyncFailed", ["path": directory.path, "cause": error])
-            }
+            replicaManager.scheduleSync(of: directory)
             return path
         } catch {
             context.node.log.error("replicaRenameFailed", ["partition": name, "cause": error])
+            if !error.isNoSpace, !error.isNotFound {
+                replicaManager.failDirectory(directory, error, name)
+            }
             return nil
         }
     }

@@ -153,13 +153,15 @@ package final class ReplicaManager {
     package func failDirectory(
         _ directory: LogDirectoryHandle, _ error: LogError, _ name: TopicPartition
     ) {
-        guard directory.fail() else { return }
-        let id = directory.id
-        context.node.log.error(
-            "logDirectoryFailed",
-            ["directory": directory.path, "partition": name, "cause": error])
-        for peer in peers { peer.post { $0.goOffline(id) } }
-        context.controlPlane?.run { $0.directoryFailed(id) }
+        directory.fail(
+            error, in: name, log: context.node.log,
+            notifying: LoopBound(maintenance, on: context.loop))
+    }
+
+    /// Schedules the sync that makes the renaming of a log durable.
+    package func scheduleSync(of directory: LogDirectoryHandle) {
+        directory.scheduleDirectorySync(
+            context.node, notifying: LoopBound(maintenance, on: context.loop))
     }
 
     /// Takes the replicas of a failed directory offline.

@@ -16,6 +16,10 @@ public final class ReplicaHistory: Sendable {
 
     /// One value for each existing partition that the replayed metadata has assigned to this broker at some time.
     private let topics = Mutex<[TopicID: [Int32: Leadership]]>([:])
+    /// The topics that had a replica on this broker when the replayed metadata deleted them.
+    private let deletedTopics = Mutex<Set<TopicID>>([])
+    /// The maximum size of `deletedTopics`. A broker that has missed further deletions keeps those logs as stray logs.
+    private static let deletedTopicsMax = 100_000
     /// The offset of the quorum recovery that `topics` starts from, or nil if the quorum was never recovered.
     private let recoveryOffset = Mutex<Offset?>(nil)
 
@@ -28,16 +32,25 @@ public final class ReplicaHistory: Sendable {
             // The recovered metadata may never have contained the earlier assignments. If it lacks an assignment, that
             // does not mean that the replica was moved to another broker.
             topics.withLock { $0 = [:] }
+            deletedTopics.withLock { $0 = [] }
         }
         for record in records {
-            if case .partition(let created) = record {
+            if case .topic(let created) = record {
+                // An undeleted topic has its former ID.
+                deletedTopics.withLock { _ = $0.remove(TopicID(created.topicID)) }
+            } else if case .partition(let created) = record {
                 update(PartitionKey(TopicID(created.topicID), created.partitionID), image, node)
             } else if case .partitionChange(let change) = record {
                 update(PartitionKey(TopicID(change.topicID), change.partitionID), image, node)
             } else if case .removeTopic(let removal) = record {
-                topics.withLock { $0[TopicID(removal.topicID)] = nil }
+                remove(TopicID(removal.topicID))
             }
         }
+    }
+
+    private func remove(_ topic: TopicID) {
+        guard topics.withLock({ $0.removeValue(forKey: topic) }) != nil else { return }
+        deletedTopics.withLock { if $0.count < Self.deletedTopicsMax { $0.insert(topic) } }
     }
 
     private func update(_ key: PartitionKey, _ image: MetadataImage, _ node: BrokerID) {
@@ -56,6 +69,11 @@ public final class ReplicaHistory: Sendable {
 
     /// Returns true if the replayed metadata has assigned the partition to this broker at some time.
     public func wasAssigned(_ key: PartitionKey) -> Bool { leadership(of: key) != nil }
+
+    /// Returns true if the replayed metadata has deleted the topic while this broker had one of its replicas.
+    public func wasDeleted(_ topic: TopicID) -> Bool {
+        deletedTopics.withLock { $0.contains(topic) }
+    }
 
     /// Returns true if the partition had an unclean leader election after `epoch`.
     public func hadUncleanElection(_ key: PartitionKey, after epoch: LeaderEpoch) -> Bool {

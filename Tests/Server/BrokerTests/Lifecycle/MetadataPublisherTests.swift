@@ -135,6 +135,24 @@ struct MetadataPublisherTests {
         #expect(directory.hasStaleCheckpoints(name))
     }
 
+    @Test(arguments: [true, false])
+    func `an unknown topic's log is deleted only if the broker has replayed the topic's deletion`(
+        isReplayed: Bool
+    ) throws {
+        try VirtualReplica.append(0, to: try #require(shard.replicaManager.partitions[key]).log)
+        var removal = RemoveTopicRecord()
+        removal.topicID = key.topicID.uuid
+        publisher.loadSnapshot(topic, endingAt: position(2))
+        if isReplayed {
+            publisher.committed([.removeTopic(removal)], endingAt: position(3))
+        } else {
+            publisher.loadSnapshot([], endingAt: position(3))
+        }
+        publisher.registered(at: BrokerEpoch(3))
+        let left = try disk.list("/data").map(\.name).filter { $0.hasPrefix("orders-0") }
+        #expect(left.map { $0.hasSuffix(isReplayed ? "-delete" : "-stray") } == [true])
+    }
+
     @Test func `a replica that was reassigned while the node was down is deleted`() throws {
         let (name, moved) = (
             TopicPartition("old", 0), PartitionKey(TopicID(UUID(high: 5, low: 6)), 0)
