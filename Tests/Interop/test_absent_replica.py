@@ -61,7 +61,7 @@ class AbsentReplica(InteropTest):
         return producer
 
     def remove_records(self, leader):
-        """Deletes a key and three records, and waits until the leader has removed the tombstone and the aborted record."""
+        """Deletes a key and three records, and waits until the tombstone and the aborted record are gone."""
         produce(self.cluster, "compacted", [{"key": "deleted", "value": None}])
         offsets = pathlib.Path(self.cluster.directory, "offsets.json")
         offsets.write_text(
