@@ -13,7 +13,8 @@ internal import WireMessages
 ///     topic.write([(key, value)]) { error in topic.readToEnd { error in … } }
 ///
 /// The reader returns only committed records, so `readToEnd` also waits for the transactions that are open. While the
-/// topic is deleted, and permanently after it was created again, all operations fail with `deletion`.
+/// topic is deleted, and permanently after it was created again, all operations fail with `deletion`. The same applies
+/// after a truncation has removed records that were already received, unless the owner sets `discardState`.
 public final class CompactedTopic {
     public typealias Completion = (ClientError?) -> Void
     /// The receiver of records. A null key is passed as an empty key.
@@ -31,6 +32,12 @@ public final class CompactedTopic {
     /// The timeout of `readToEnd`. It exceeds the default transaction timeout.
     private static let readTimeout = Duration.seconds(80)
     private static let retryBackoff = Duration.milliseconds(200)
+    /// The interval at which a pending read looks up the end offsets again, because a truncation can lower them.
+    private static let endOffsetsRefreshInterval = Duration.seconds(1)
+
+    /// Called after a truncation has removed records that were already received, for example in the failback of a
+    /// cluster mirror. The owner must discard its state, and then receives all records of the topic again.
+    public var discardState: (() -> Void)?
 
     private let topic: InternalTopic
     private let client: ClientConfiguration
@@ -45,7 +52,8 @@ public final class CompactedTopic {
     private var readCount = 0
     private var partitionCount = 0
     private var isCheckScheduled = false
-    private var isRecreated = false
+    /// The reason why the owner's state can never match the topic again, or nil.
+    private var invalidation: String?
     private var isClosed = false
 
     /// - Parameter transactionalID: If it is set, each write is a transaction, and only the instance that last called
@@ -61,13 +69,15 @@ public final class CompactedTopic {
 
     private var loop: any EventLoop { runtime.loop }
 
-    /// The error that describes the deletion of the topic, or nil if the topic that was opened still exists.
+    /// The error that describes the deletion or the truncation of the topic, or nil if the topic that was opened still
+    /// has the records that were received.
     public var deletion: ClientError? {
-        guard isRecreated || consumer.isDeleted(topic.name) else { return nil }
-        return .rejected(
-            .unknownTopicOrPartition,
-            message: "The internal topic \(topic.name) was deleted while it was in use. "
-                + topic.deletionRemedy)
+        let message = invalidation ?? (consumer.isDeleted(topic.name) ? deletionMessage : nil)
+        return message.map { .rejected(.unknownTopicOrPartition, message: $0) }
+    }
+
+    private var deletionMessage: String {
+        "The internal topic \(topic.name) was deleted while it was in use. \(topic.deletionRemedy)"
     }
 
     /// Closes the connections and fails the pending reads and writes.
@@ -182,8 +192,14 @@ extension CompactedTopic {
                 {
                     return retryOrFail(error)
                 }
-                reads[id]?.ends = result.value?.compactMapValues { $0.value?.offset }
+                let ends = result.value?.compactMapValues { $0.value?.offset } ?? [:]
+                let earlier = reads[id]?.ends ?? [:]
+                reads[id]?.ends = ends.merging(earlier, uniquingKeysWith: min)
                 checkReads()
+                guard reads[id] != nil else { return }
+                loop.scheduleTimer(at: loop.now + Self.endOffsetsRefreshInterval) {
+                    self.lookUpEnds(for: id)
+                }
             }
         }
     }
@@ -201,11 +217,27 @@ extension CompactedTopic {
 
     private func handle(_ notice: ConsumerNotice) {
         guard !isClosed else { return }
-        if case .topicRecreated = notice { isRecreated = true }
+        if case .recordsLost(_, let expected, let actual) = notice, actual < expected {
+            return handleTruncation(notice)
+        }
+        // The records of the new topic are unrelated to the state that the owner has built.
+        if case .topicRecreated = notice { invalidation = deletionMessage }
         guard let deletion else { return log.error("internalTopicRecordsLost", ["cause": notice]) }
         log.error("internalTopicDeleted", ["cause": deletion])
-        // The records of the new topic are unrelated to the state that the owner has built.
-        if isRecreated { close() }
+        if invalidation != nil { close() }
+    }
+
+    private func handleTruncation(_ notice: ConsumerNotice) {
+        guard let discardState else {
+            log.error("internalTopicRecordsLost", ["cause": notice])
+            invalidation =
+                "The internal topic \(topic.name) was truncated while it was in use, for example by a failback or "
+                + "an unclean leader election. Restart this process, so that it reads the topic again."
+            return close()
+        }
+        log.warn("internalTopicReloading", ["cause": notice])
+        for partition in consumer.assignment { consumer.seek(partition, to: .reset(.earliest)) }
+        discardState()
     }
 
     private func assign(_ partitions: [TopicPartition]) {

@@ -100,7 +100,7 @@ extension RegistryService {
             "The write to the schemas topic timed out, and may still take effect. "
                 + "Check that the brokers are reachable, and retry the request.")
         let (isHeld, revision) = store.read { (fence.isHeld(in: $0), $0.revision) }
-        guard isHeld else { return claimWriterFence(for: pending) }
+        guard isHeld, topicReader.hasLoaded else { return claimWriterFence(for: pending) }
         guard revision != change.revision else {
             return appendInBatches(change.records[...], of: change, for: pending)
         }

@@ -22,7 +22,7 @@ final class SchemasTopicReader {
     private(set) var clusterID = ""
     /// True once the topic has been found and read.
     private(set) var isOpen = false
-    /// True once the store has caught up with the topic for the first time.
+    /// True once the store has caught up with the topic. False again while the store is rebuilt after a truncation.
     private(set) var hasLoaded = false
     /// The time at which the current attempt to catch up started, or nil if no attempt is in progress.
     private(set) var behindSince: Instant?
@@ -58,6 +58,7 @@ final class SchemasTopicReader {
             "Restore the deleted schemas topic, or delete the topic that replaced it. Then restart the registry."
         admin = LoopAdmin(configuration.client, runtime: runtime, attemptTimeout: .seconds(5))
         reader = CompactedTopic(topic, client: configuration.client, runtime: runtime, log: log)
+        reader.discardState = { [weak self] in self?.rebuildStore() }
     }
 
     private var loop: any EventLoop { admin.loop }
@@ -165,6 +166,13 @@ final class SchemasTopicReader {
                 isOpen = error == nil
                 then(error)
             })
+    }
+
+    /// Empties the store after a truncation of the topic. Another schema may now have the ID of a removed schema.
+    private func rebuildStore() {
+        store.state.withLock { $0.removeAll() }
+        (nextOffset, hasLoaded) = (.zero, false)
+        if behindSince == nil { startCatchUp() }
     }
 
     private func applyRecord(key: SharedBytes, value: SharedBytes?, at offset: Offset) {

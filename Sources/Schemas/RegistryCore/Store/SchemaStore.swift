@@ -72,6 +72,13 @@ public struct SchemaStore: Sendable {
     /// The number of subjects, including soft-deleted subjects.
     public var subjectCount: Int { subjects.count }
 
+    /// Discards the effects of all records. The revision increases, so that no earlier decision counts as current.
+    mutating func removeAll() {
+        let next = revision + 1
+        self = SchemaStore()
+        revision = next
+    }
+
     /// Applies a record of the schemas topic.
     ///
     /// - Throws: If the record is corrupt, or assigns a different schema to an existing ID. The store then ignores the
