@@ -114,7 +114,7 @@ extension Controller {
         } catch {
             return TopicDeletionResult(name: found.name, id: found.id, error: error)
         }
-        draft.removeState(ConfigResource(mirroredTopic: found.id))
+        draft.retainMirrorState(ofDeletedTopic: found.id)
         draft.append(.removeTopic(RemoveTopicRecord(topicID: found.id.uuid)))
         return TopicDeletionResult(name: found.name, id: found.id, error: nil)
     }

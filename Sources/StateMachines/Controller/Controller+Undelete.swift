@@ -191,6 +191,7 @@ extension MetadataDraft {
         _ elections: [DeletedTopicCopies.Election]
     ) {
         append(.topic(TopicRecord(name: name, topicID: topic.restoredID.uuid)))
+        let isMirrored = restoreMirrorState(of: topic, named: name)
         for config in layout.configs {
             append(.config(ConfigRecord(.topic, name, config.name, config.value)))
         }
@@ -205,7 +206,8 @@ extension MetadataDraft {
                 LeaderEpoch(max(previous.leaderEpoch, election.leaderCopy.lastEpoch)).next
             partition.partitionEpoch = PartitionEpoch(previous.partitionEpoch).next
             append(.partition(partition.record(for: PartitionKey(topic.restoredID, Int32(index)))))
-            guard election.leaderCopy.hasOpenTransactions else { continue }
+            // The source's markers, or a failover, end the open transactions of a mirrored topic.
+            guard election.leaderCopy.hasOpenTransactions, !isMirrored else { continue }
             setState(
                 DeletedTopic.Key.restoredEnd(of: Int32(index)),
                 to: "\(election.leaderCopy.endOffset)", in: ConfigResource(deletedTopic: topic.id))

@@ -92,6 +92,34 @@ struct UndeletionTests {
         #expect(cluster.partition("t")?.line == "leader 2 isr 1,2")
     }
 
+    @Test(arguments: [Identifier("t"), "u"])
+    mutating func `a mirrored topic returns to its mirror only under its own name`(name: Identifier)
+        throws
+    {
+        try cluster.start([1, 2, 3])
+        id = try cluster.create("t", [[1, 2, 3]])
+        let state = MirroredTopicState(
+            mirrorName: "dr", phaseCode: MirrorPhase.switching.rawValue, sourceClusterID: "a",
+            hasCut: true, isInCut: true, partitions: [.init(endOffset: 7)])
+        let change = ClusterMirrorChange(
+            mirrorName: "dr", definition: ClusterMirrorDefinition(sourceClusterID: "a").encoded(),
+            cutTimeMs: 50, topics: [.init(name: "t", topicID: id.uuid, state: state.encoded())])
+        let started = try cluster.controller.changeClusterMirror(change)
+        cluster.applyResult(started)
+        let deletion = try cluster.controller.deleteTopics([.id(id)], at: cluster.date)
+        cluster.applyResult(deletion)
+        #expect(cluster.image.clusterMirror("dr")?.topics.isEmpty == true)
+        try undelete(as: name)
+        try report([(1, 10), (2, 10), (3, 10)])
+        var draft = cluster.controller.draft
+        draft.removeState(ofDeletedTopic: id)
+        var expected = state
+        (expected.phase, expected.isInCut, expected.cutTimeMs) = (.mirroring, false, 50)
+        let states = draft.image.clusterMirror("dr")?.topics.map(\.state)
+        #expect(states == (name == "t" ? [expected] : []))
+        #expect(draft.image.clusterMirrorResources.count == (name == "t" ? 2 : 1))
+    }
+
     @Test mutating func `an out-of-sync replica leads only if the request allows data loss`() throws
     {
         try deleteTopic(isr: [1, 2])

@@ -39,6 +39,38 @@ extension MetadataDraft {
             setState(restore.name.text, to: nil, in: .restoringTopics)
         }
         removeState(ConfigResource(deletedTopic: id))
+        if image.topic(id) == nil { removeState(ConfigResource(mirroredTopic: id)) }
+    }
+
+    /// Removes a topic that is about to be deleted from its mirror. If the topic is retained and has not failed over,
+    /// its cut is kept for an undeletion.
+    mutating func retainMirrorState(ofDeletedTopic id: TopicID) {
+        let resource = ConfigResource(mirroredTopic: id)
+        guard var state = image.mirroredTopic(id)?.state, state.phase != .stopped,
+            image.deletedTopic(id) != nil
+        else { return removeState(resource) }
+        // The later cuts omit the topic, and a switch finishes without the topic.
+        if state.isInCut {
+            state.cutTimeMs = image.cutTime(ofMirror: state.mirrorName)?.rawValue ?? -1
+            state.isInCut = false
+        }
+        if state.phase == .switching { state.phase = .mirroring }
+        setState(ClusterMirror.Key.topicState, toParts: state.configValues(), in: resource)
+        setState(ClusterMirror.Key.mirrorName, to: nil, in: resource)
+    }
+
+    /// Adds a topic that has just been undeleted to its mirror again, and returns true. Returns false if the topic was
+    /// not mirrored, if it has another name now, or if the mirror no longer exists.
+    mutating func restoreMirrorState(of topic: DeletedTopic, named name: Identifier) -> Bool {
+        let resource = ConfigResource(mirroredTopic: topic.id)
+        guard name == topic.name, let state = image.mirroredTopic(topic.id)?.state,
+            image.definition(ofMirror: state.mirrorName)?.sourceClusterID == state.sourceClusterID
+        else {
+            removeState(resource)
+            return false
+        }
+        setState(ClusterMirror.Key.mirrorName, to: state.mirrorName.text, in: resource)
+        return true
     }
 
     /// Removes all configs that store the state of a deleted topic or a cluster mirror.
