@@ -91,7 +91,7 @@ final class MirrorCommand {
         }
         return MirrorPlanner(
             mirror, in: context.image, settings: try MirrorSettings(mirror.definition),
-            clusterID: context.node.clusterID)
+            clusterID: context.node.clusterID, broker: context.brokerSettings)
     }
 
     /// Submits the change that `derive` returns for the current metadata, and finishes the command.
@@ -217,7 +217,8 @@ final class MirrorCommand {
             submit { [self] () throws(MirrorError) in
                 let (definition, revision) = try altered()
                 return ClusterMirrorChange(
-                    mirrorName: name, expectedRevision: revision, definition: definition.encoded())
+                    mirrorName: name, expectedRevision: revision, definition: definition.encoded(),
+                    followedConfigs: try MirrorSettings(definition).followedConfigs)
             }
         }
     }

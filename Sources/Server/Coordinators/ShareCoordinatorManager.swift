@@ -1,5 +1,5 @@
 internal import Metadata
-internal import Model
+package import Model
 internal import Ports
 internal import Replicas
 internal import ServerCore
@@ -21,7 +21,7 @@ final class ShareCoordinatorManager {
     /// Recomputes the share coordinator gauges. Called once a second.
     func updateGauges() { metrics.updateGauges(inOrder) }
 
-    private var inOrder: [ShareCoordinator] {
+    fileprivate var inOrder: [ShareCoordinator] {
         coordinators.values.sorted { $0.key.partition < $1.key.partition }
     }
 
@@ -44,6 +44,35 @@ final class ShareCoordinatorManager {
 }
 
 extension CoordinatorManager {
+    /// The partitions of `__share_group_state` whose coordinators on this loop serve requests.
+    package var activeShareStatePartitions: [PartitionKey] {
+        shareState.inOrder.filter { $0.rejection == nil }.map(\.key)
+    }
+
+    /// Discards the delivery state that the active share coordinators of this loop have for the removed records of a
+    /// topic. `done` receives true if all changes are committed.
+    ///
+    /// - Parameter ends: The offsets at which the topic's logs are truncated, by partition index.
+    package func truncateShareState(
+        of topic: TopicID, at ends: [Offset], _ done: @escaping (Bool) -> Void
+    ) {
+        let targets = shareState.inOrder.filter { $0.rejection == nil }.flatMap { coordinator in
+            coordinator.stateMachine.keys(of: topic)
+                .filter { ends.indices.contains(Int($0.partition.partition)) }
+                .map { (coordinator: coordinator, key: $0) }
+        }
+        guard !targets.isEmpty else { return done(true) }
+        let results = ResultCollector<Bool>(count: targets.count) { done(!$0.contains(false)) }
+        for (index, (coordinator, key)) in targets.enumerated() {
+            let end = ends[Int(key.partition.partition)]
+            let epoch = context.image.partition(key.partition)?.leaderEpoch ?? .none
+            coordinator.handle(key, { results.record(index, $0 == .done) }) {
+                stateMachine, ticket, time in
+                stateMachine.truncate(key, at: end, leaderEpoch: epoch, ticket, time: time)
+            }
+        }
+    }
+
     /// Passes each partition of `request` to its share coordinator on this broker. `done` runs on this loop.
     package func handleShareStateRequest<Request: ShareStateRequest>(
         _ request: Request, _ done: @escaping (Request.Response) -> Void

@@ -100,6 +100,7 @@ extension MirrorManager {
                     confirmedCutTimeMs: reports.map(\.confirmedCutTimeMs).max() ?? -1,
                     problems: reports.flatMap(\.problems), warnings: reports.flatMap(\.warnings),
                     finishedOffsetsPartitions: reports.flatMap(\.finishedOffsetsPartitions),
+                    finishedShareStatePartitions: reports.flatMap(\.finishedShareStatePartitions),
                     partitions: reports.flatMap(\.partitions)))
         }
         let bound = LoopBound(collector, on: context.loop)
@@ -127,8 +128,12 @@ extension MirrorManager {
                     + "differ from the cut. Stop an exactly-once application before the failover."
             }
         }
+        let truncated = topics.filter { [.stopping, .logTruncation].contains($0.value.phase) }.map(
+            \.key)
         report.finishedOffsetsPartitions = offsetWriter.finishedPartitions(
-            for: topics.filter { [.stopping, .logTruncation].contains($0.value.phase) }.map(\.key))
+            of: InternalTopics.offsets, for: truncated)
+        report.finishedShareStatePartitions = offsetWriter.finishedPartitions(
+            of: InternalTopics.shareState, for: truncated)
         service?.complete(&report, for: query)
         return report
     }

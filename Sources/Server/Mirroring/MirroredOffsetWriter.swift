@@ -8,7 +8,8 @@ internal import Replicas
 internal import Replication
 internal import ServerCore
 
-/// The component that writes the group offsets of the mirrors' cuts to the group coordinators of one shard.
+/// The component that writes the group offsets of the mirrors' cuts to the group coordinators of one shard. It also
+/// makes the shard's share coordinators discard the delivery state of the records that a mirror removes.
 ///
 /// The writer takes the offsets from the shard's own metadata image, on the coordinators' event loop. No copied offset
 /// can therefore arrive after the shard has learned that a topic has failed over.
@@ -23,7 +24,7 @@ final class MirroredOffsetWriter {
     private let replicaManager: ReplicaManager
     private let coordinatorManager: CoordinatorManager
     private let context: ShardContext
-    /// The leader epochs of the coordinators that were active in the latest pass.
+    /// The leader epochs of the group coordinators and share coordinators that were active in the latest pass.
     private var coordinatorEpochs: [PartitionKey: LeaderEpoch] = [:]
     /// The latest pass of each topic. A change of the topic or of the coordinators discards the pass.
     private var passes: [TopicID: Pass] = [:]
@@ -40,12 +41,13 @@ final class MirroredOffsetWriter {
         if replicaManager.mirroredTopics[id] == nil { groupsWithMembers[id] = nil }
     }
 
-    /// Returns the partitions of `__consumer_offsets` on this shard in which the offsets of all `topics` are committed.
-    func finishedPartitions(for topics: [TopicID]) -> [Int32] {
+    /// Returns the partitions of an internal topic on this shard in which the changes for all `topics` are committed.
+    func finishedPartitions(of internalTopic: Identifier, for topics: [TopicID]) -> [Int32] {
         let isFinished = topics.allSatisfy { id in
             passes[id].map { $0.pendingCount == 0 && $0.isSuccessful } ?? false
         }
-        return isFinished ? coordinatorEpochs.keys.map(\.partition).sorted() : []
+        guard isFinished, let id = context.image.topicID(named: internalTopic) else { return [] }
+        return coordinatorEpochs.keys.filter { $0.topicID == id }.map(\.partition).sorted()
     }
 
     /// Starts a pass for each topic whose offsets may differ from the committed offsets.
@@ -55,6 +57,9 @@ final class MirroredOffsetWriter {
         var epochs: [PartitionKey: LeaderEpoch] = [:]
         for (key, coordinator) in coordinatorManager.groupCoordinators
         where coordinator.rejection == nil {
+            epochs[key] = replicaManager.partitions[key]?.leader?.leaderEpoch
+        }
+        for key in coordinatorManager.activeShareStatePartitions {
             epochs[key] = replicaManager.partitions[key]?.leader?.leaderEpoch
         }
         if epochs != coordinatorEpochs { (coordinatorEpochs, passes) = (epochs, [:]) }
@@ -67,6 +72,7 @@ final class MirroredOffsetWriter {
             for group in groups { write(group, of: topic, state, in: pass) }
             if state.phase == .stopping || state.phase == .logTruncation {
                 lowerOffsetsBeyondCut(of: topic, state, in: pass)
+                truncateShareState(of: id, state, in: pass)
             }
             if state.phase == .stopping, state.hasCut, state.failbackTimeMs >= 0 {
                 rewindDivergentOffsets(of: topic, state, except: groups, in: pass) { group in
@@ -125,6 +131,16 @@ final class MirroredOffsetWriter {
         moveOffsets(of: topic, state, time: time, in: pass) { _, index, current in
             let end = state.partitions[Int(index)].endOffset
             return current.offset.rawValue > end ? end : nil
+        }
+    }
+
+    /// Moves the share groups back to the cut, so that they receive the new records at the removed offsets.
+    private func truncateShareState(of id: TopicID, _ state: MirroredTopicState, in pass: Pass) {
+        pass.pendingCount += 1
+        let ends = state.partitions.map { Offset($0.endOffset) }
+        coordinatorManager.truncateShareState(of: id, at: ends) { isCommitted in
+            pass.pendingCount -= 1
+            if !isCommitted { pass.isSuccessful = false }
         }
     }
 

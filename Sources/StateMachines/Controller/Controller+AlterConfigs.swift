@@ -26,6 +26,7 @@ extension Controller {
                         .invalidRequest, "Each resource must appear at most once.")
                 }
                 try apply(alteration, in: &draft)
+                try checkFollowedConfigs(of: alteration.resource, in: draft)
                 try checkCordonedLogDirs(
                     of: alteration.resource, in: draft, isForwarded: isForwarded)
             } catch {

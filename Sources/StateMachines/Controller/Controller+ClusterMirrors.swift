@@ -43,6 +43,10 @@ extension Controller {
         } else if revision == nil {
             throw ControllerError(.invalidRequest, "A new mirror needs a definition.")
         }
+        if !change.followedConfigs.isEmpty {
+            let names = change.followedConfigs.joined(separator: ",")
+            draft.setState(ClusterMirror.Key.followedConfigs, to: names, in: resource)
+        }
         if change.cutTimeMs >= 0 {
             draft.setState(ClusterMirror.Key.cutTime, to: "\(change.cutTimeMs)", in: resource)
             draft.setState(
@@ -171,6 +175,25 @@ extension Controller {
         // If the configs are rejected together, apply them one by one. The mirror's coordinator reports the rest.
         guard !entries.isEmpty, !attempt(entries) else { return }
         for entry in entries { _ = attempt([entry]) }
+    }
+
+    /// Rejects a client's change of a config that a mirrored topic takes from its source. Until the mirror reverted
+    /// such a change, compaction could remove records that the source keeps.
+    func checkFollowedConfigs(of resource: ConfigResource, in draft: MetadataDraft)
+        throws(ControllerError)
+    {
+        guard resource.kind == .topic,
+            let state = image.topicID(named: resource.name).flatMap(image.mirroredTopic)?.state,
+            state.phase != .stopped,
+            let name = image.followedConfigs(ofMirror: state.mirrorName).first(where: {
+                draft.image.config($0, of: resource) != image.config($0, of: resource)
+            })
+        else { return }
+        throw ControllerError(
+            .policyViolation,
+            "Topic \(resource.name) is a read-only copy in mirror \(state.mirrorName), and its \(name) "
+                + "follows the source. Change the config in the source cluster, or add it to the mirror's "
+                + "mirror.topic.properties.exclude.")
     }
 
     // MARK: ACLs

@@ -10,6 +10,7 @@ public struct ClusterMirror: Sendable {
     public enum Key {
         public static let revision = "revision"
         public static let definition = "definition"
+        public static let followedConfigs = "followed.configs"
         public static let cutTime = "cut.time.ms"
         public static let hasExactOffsets = "cut.has.exact.offsets"
         public static let acls = "acls"
@@ -113,6 +114,12 @@ extension MetadataImage {
 
     public func definition(ofMirror name: Identifier) -> ClusterMirrorDefinition? {
         message(ClusterMirror.Key.definition, of: ConfigResource(clusterMirror: name))
+    }
+
+    /// Returns the names of the topic configs whose values a mirror takes from its source.
+    public func followedConfigs(ofMirror name: Identifier) -> [String] {
+        let names = config(ClusterMirror.Key.followedConfigs, of: .init(clusterMirror: name))
+        return names?.split(separator: ",").map { String($0) } ?? []
     }
 
     /// Returns the time of a mirror's newest cut, or nil if the mirror has no cut.

@@ -10,6 +10,8 @@ import TestSupport
 /// A controller with one broker and the mirror `dr` of the cluster `source`. The fixture applies each change at once.
 struct MirrorFixture {
     var controller: Controller
+    /// The settings of the broker that runs the planner.
+    var broker = BrokerSettings(fromFile: [:])
     private var nextOffset = Offset(0)
 
     init(_ properties: [String: String] = [:]) throws {
@@ -68,7 +70,7 @@ struct MirrorFixture {
         }
         return MirrorPlanner(
             mirror, in: image, settings: try MirrorSettings(mirror.definition),
-            clusterID: "destination")
+            clusterID: "destination", broker: broker)
     }
 
     /// The mirrored topic `orders`.

@@ -181,6 +181,22 @@ struct MirrorPlannerTests {
         #expect(changes.map(\.name) == ["retention.ms"] && rejected == ["vendor.option"])
     }
 
+    @Test func `a failover waits for the coordinators of the share groups`() throws {
+        var fixture = try started()
+        let creation = fixture.controller.createTopics(
+            [NewTopic(name: TopicSelection.shareStateTopic, partitions: 2)], validateOnly: false)
+        try fixture.apply(creation)
+        try fixture.run(.stop)
+        let planner = try fixture.planner()
+        let canFinish = [[0], [0, 1]].map { (finished: [Int32]) -> Bool in
+            var report = fixture.progress(.init(sharedEndOffset: 0, isAligned: true)).reports[0]
+            report.finishedShareStatePartitions = finished
+            let progress = MirrorProgress([report]) { planner.image.partition($0)?.leaderEpoch }
+            return planner.advance(progress) != nil
+        }
+        #expect(canFinish == [false, true])
+    }
+
     @Test func `the mirror removes only the ACLs that it has created`() throws {
         var fixture = try started()
         let own = AclBinding(.allow, "User:own", .read, on: .topic, "orders")

@@ -149,7 +149,14 @@ extension MirrorCoordinator {
             confirmedCutTime = outcome.time
             return then(nil)
         }
-        submit(change) { result in
+        addCompactionConfigs(to: change, planner) { [self] result in
+            guard let cut = result.value else { return then(result.error) }
+            submit(cut: cut, then: then)
+        }
+    }
+
+    private func submit(cut: ClusterMirrorChange, then: @escaping (BackupError?) -> Void) {
+        submit(cut) { result in
             guard result.error?.code == .recordListTooLarge else {
                 return then(result.error.map { BackupError($0.description) })
             }

@@ -95,6 +95,26 @@ extension MirrorCoordinator {
         }
     }
 
+    /// Adds the source's current compaction configs to the change that stores a cut.
+    func addCompactionConfigs(
+        to cut: ClusterMirrorChange, _ planner: MirrorPlanner,
+        then: @escaping SourceCluster.Completion<ClusterMirrorChange>
+    ) {
+        let topics = planner.compactedTopics(in: cut)
+        source.configs(of: topics, keys: MirrorPlanner.compactionConfigs) { result in
+            then(
+                result.flatMap { found in
+                    // The periodic comparison reports a missing permission, which must not stop the cuts.
+                    if let problem = found.problem,
+                        found.errors.values.contains(where: { $0 != .topicAuthorizationFailed })
+                    {
+                        return .failure(BackupError(problem))
+                    }
+                    return .success(planner.cut(cut, applying: found.configs))
+                })
+        }
+    }
+
     /// Reads the configs of topics, and finds the new topics that the mirror may not read. Such a topic must not be
     /// created, because it would stop the cuts.
     private func inspect(
@@ -196,6 +216,9 @@ extension MirrorCoordinator {
             guard manager.context.authorizer == nil else {
                 following.warnings += MirrorPlanner.omittedAcls(among: acls).prefix(3).map {
                     "The mirror does not copy \($0.codes), because that ACL has an unknown code."
+                }
+                following.warnings += [planner.warning(aboutAclsMissingFrom: acls)].compactMap {
+                    $0
                 }
                 return then(planner.follow(acls: acls))
             }

@@ -17,7 +17,8 @@ extension MirrorCoordinator {
         let (context, image) = (manager.context, manager.context.image)
         guard let mirror = image.clusterMirror(name) else { return nil }
         let planner = MirrorPlanner(
-            mirror, in: image, settings: settings, clusterID: context.node.clusterID)
+            mirror, in: image, settings: settings, clusterID: context.node.clusterID,
+            broker: context.brokerSettings)
         let progress = MirrorProgress([own] + latestReports) { image.partition($0)?.leaderEpoch }
         var described = planner.describe(progress, localTime: loop.wallTime, listsFailures: false)
         // After a complete failover, the problems of the coordinator's last round no longer matter.

@@ -109,7 +109,8 @@ final class MirrorCoordinator {
         guard context.image.revision(ofMirror: name) ?? -1 >= submittedRevision else { return nil }
         return context.image.clusterMirror(name).map {
             MirrorPlanner(
-                $0, in: context.image, settings: settings, clusterID: context.node.clusterID)
+                $0, in: context.image, settings: settings, clusterID: context.node.clusterID,
+                broker: context.brokerSettings)
         }
     }
 
@@ -161,6 +162,10 @@ final class MirrorCoordinator {
                     .first
                 failoverProblem = group.map {
                     "The offsets of group \($0) are not committed yet. Check __consumer_offsets in this cluster."
+                }
+                if group == nil, !planner.isShareStateTruncated(progress) {
+                    failoverProblem =
+                        "The state of the share groups is not updated yet. Check __share_group_state in this cluster."
                 }
             }
             guard let change = planner.advance(progress) else { return next() }

@@ -1,6 +1,6 @@
 package import BackupCore
 internal import Bytes
-internal import Configuration
+package import Configuration
 package import InternalRecords
 package import Metadata
 package import Model
@@ -21,14 +21,15 @@ package struct MirrorPlanner {
     package let settings: MirrorSettings
     /// The ID of the destination cluster.
     let clusterID: String
+    /// The settings of this broker, which supply the defaults of the destination's topic configs.
+    let broker: BrokerSettings
 
     package init(
         _ mirror: ClusterMirror, in image: MetadataImage, settings: MirrorSettings,
-        clusterID: String
+        clusterID: String, broker: BrokerSettings
     ) {
-        (self.mirror, self.image, self.settings, self.clusterID) = (
-            mirror, image, settings, clusterID
-        )
+        (self.mirror, self.image, self.settings) = (mirror, image, settings)
+        (self.clusterID, self.broker) = (clusterID, broker)
     }
 
     /// Returns a change of the mirror's topics. The change also removes the patterns of the included topics if it
@@ -37,7 +38,8 @@ package struct MirrorPlanner {
         -> ClusterMirrorChange
     {
         var change = ClusterMirrorChange(
-            mirrorName: mirror.name, expectedRevision: mirror.revision, topics: topics)
+            mirrorName: mirror.name, expectedRevision: mirror.revision,
+            followedConfigs: settings.followedConfigs, topics: topics)
         let ids = Set(detached.map(\.id))
         if !ids.isEmpty,
             mirror.topics.allSatisfy({ $0.state.phase.isDetached || ids.contains($0.id) })
@@ -93,6 +95,9 @@ package struct MirrorPlanner {
                 topic, to: .failed, failure: "Partition \(failed.index): \(failed.problem)")
         }
         guard let reports = progress.all(of: topic.id, count: indexes.count) else { return nil }
+        if topic.state.phase == .logTruncation || topic.state.phase == .stopping {
+            guard isShareStateTruncated(progress) else { return nil }
+        }
         switch topic.state.phase {
         case .logAlignment where reports.allSatisfy({ $0.sharedEndOffset >= 0 }):
             for index in indexes {
@@ -130,6 +135,14 @@ package struct MirrorPlanner {
     private func areAllOffsetsLowered(_ progress: MirrorProgress) -> Bool {
         let count = image.topic(named: TopicSelection.offsetsTopic)?.partitionCount ?? 0
         return finishedOffsetsPartitions(progress).isSuperset(of: 0..<Int32(count))
+    }
+
+    /// Returns true if all share coordinators have discarded the delivery state of the removed records.
+    package func isShareStateTruncated(_ progress: MirrorProgress) -> Bool {
+        let count = image.topic(named: TopicSelection.shareStateTopic)?.partitionCount ?? 0
+        let finished = progress.reports.filter { $0.revision >= mirror.revision }
+            .flatMap(\.finishedShareStatePartitions)
+        return Set(finished).isSuperset(of: 0..<Int32(count))
     }
 
     private func finishedOffsetsPartitions(_ progress: MirrorProgress) -> Set<Int32> {
@@ -226,73 +239,6 @@ package struct MirrorPlanner {
 
     static func leaderEpoch(above source: SourceTopic) -> Int32 {
         Int32(clamping: Int64(source.highestLeaderEpoch.rawValue) + epochMargin)
-    }
-
-    /// Returns the changes that give a topic the source's configs, and the names of the configs that Martlet rejects.
-    package func configChanges(of topic: Identifier, to source: SourceTopicConfigs)
-        -> (changes: [ClusterMirrorChange.TopicConfig], rejected: [String])
-    {
-        let present = image.dictionary(of: ConfigResource(.topic, topic))
-        var (changes, rejected): ([ClusterMirrorChange.TopicConfig], [String]) = ([], [])
-        let ignored = source.isFenced ? SourceTopicConfigs.fence : [:]
-        for (name, value) in source.values.sorted(by: { $0.key < $1.key })
-        where ignored[name] == nil && settings.copies(config: name) {
-            do throws(ConfigError) {
-                let isNeeded = source.neededNames.contains(name)
-                let wanted = try isNeeded ? TopicConfiguration.check(name, value) : nil
-                if wanted != present[name] { changes.append(.init(name: name, value: wanted)) }
-            } catch {
-                rejected.append(name)
-            }
-        }
-        return (changes, rejected)
-    }
-
-    /// Returns the ACLs of the source that concern the mirror's topics, its groups, or a transactional ID.
-    package func relevantAcls(among acls: [ClusterMirrorChange.Acl]) -> [ClusterMirrorChange.Acl] {
-        let names = Set(mirror.topics.map(\.name))
-        return acls.filter { acl in
-            let isPrefix = acl.patternType == PatternType.prefixed.rawValue
-            // A pattern of an unknown type may match any name.
-            let isUnknown = !isPrefix && acl.patternType != PatternType.literal.rawValue
-            if acl.resourceType == AclResourceType.topic.rawValue {
-                return isPrefix
-                    ? names.contains { $0.text.hasPrefix(acl.resourceName.text) }
-                    : isUnknown || acl.resourceName == "*" || names.contains(acl.resourceName)
-            }
-            if acl.resourceType == AclResourceType.group.rawValue {
-                return isPrefix || isUnknown || acl.resourceName == "*"
-                    || settings.selects(group: acl.resourceName)
-            }
-            return acl.resourceType == AclResourceType.transactionalID.rawValue
-        }
-    }
-
-    /// Returns the ALLOW rules that this cluster cannot represent. The mirror omits these rules with a warning, because
-    /// the remaining rules grant less than the source's rules.
-    package static func omittedAcls(among acls: [ClusterMirrorChange.Acl])
-        -> [ClusterMirrorChange.Acl]
-    {
-        acls.filter { $0.binding == nil && $0.permissionType == AclPermissionType.allow.rawValue }
-    }
-
-    /// Returns the change that gives the mirror these ACLs, or nil if the cluster has exactly these ACLs already. The
-    /// controller rejects the change if an ACL that may deny access has an unknown code.
-    package func follow(acls all: [ClusterMirrorChange.Acl]) -> ClusterMirrorChange? {
-        let acls = all.filter { Self.omittedAcls(among: [$0]).isEmpty }
-        let wanted = Set(acls.compactMap(\.binding))
-        let ownIDs = Set(image.mirroredAclIDs(ofMirror: mirror.name))
-        var (missing, hasObsolete) = (wanted, false)
-        image.forEachAcl { id, rule in
-            missing.remove(rule)
-            hasObsolete = hasObsolete || ownIDs.contains(id) && !wanted.contains(rule)
-        }
-        guard hasObsolete || !missing.isEmpty || acls.contains(where: { $0.binding == nil }) else {
-            return nil
-        }
-        var result = change([])
-        result.acls = acls
-        return result
     }
 
     /// The topics whose switch was cancelled or has failed, and whose source topics may still be read-only.

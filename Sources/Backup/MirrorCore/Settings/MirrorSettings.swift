@@ -1,4 +1,5 @@
 internal import BackupCore
+internal import Configuration
 package import InternalRecords
 package import Model
 internal import Patterns
@@ -93,7 +94,8 @@ package struct MirrorSettings {
     /// The topic configs that describe the hardware and the policies of a cluster rather than a topic's records.
     private static let localConfigPrefixes = [
         "min.insync.replicas", "unclean.leader.election.enable", "flush.",
-        "deletion.protection.enable", "message.format.version", "message.downconversion.enable",
+        "file.delete.delay.ms", "deletion.protection.enable", "message.format.version",
+        "message.downconversion.enable",
     ]
 
     package private(set) var cutInterval = Duration.milliseconds(500)
@@ -101,6 +103,8 @@ package struct MirrorSettings {
     package private(set) var bytesPerSecond: Int?
     package private(set) var replicationFactor: Int?
     package private(set) var copiesAcls = true
+    /// The names of all topic configs of this cluster for which `copies(config:)` returns true.
+    package private(set) var followedConfigs: [String] = []
     private var includedGroupTexts = [".*"]
     private var excludedGroupTexts: [String] = []
     private var excludedConfigTexts: [String] = []
@@ -129,6 +133,7 @@ package struct MirrorSettings {
             try NamePatterns(definition.includedTopics), try NamePatterns(definition.excludedTopics)
         )
         excludedConfigs = try NamePatterns(excludedConfigTexts)
+        followedConfigs = SettingTables.topic.map(\.name).filter { copies(config: $0) }
     }
 
     /// Returns true if the mirror's patterns select a topic. Internal topics are never selected.

@@ -78,6 +78,17 @@ public struct PersisterStateBatches: Equatable, Sendable {
         list.replaceSubrange(begin..<end, with: merged)
     }
 
+    /// Removes all offsets from `end` on.
+    mutating func removeAll(from end: Offset) {
+        list = list.compactMap { $0.clamped(from: .zero, through: end - 1) }
+    }
+
+    /// The number of acknowledged or archived records.
+    var finishedCount: Int64 {
+        list.filter { $0.deliveryState == 2 || $0.deliveryState == 4 }
+            .reduce(0) { $0 + ($1.last.next - $1.first) }
+    }
+
     /// Removes all offsets below `start`.
     public mutating func removeAll(below start: Offset) {
         let firstRetained = list.firstIndexAfter { $0.last >= start }

@@ -92,6 +92,33 @@ extension ShareCoordinatorShard {
         ]
     }
 
+    /// Returns the share partitions of a topic in ascending order.
+    public func keys(of topic: TopicID) -> [ShareStateKey] {
+        entries.keys.filter { $0.partition.topicID == topic }.sorted()
+    }
+
+    /// Discards the delivery state from `end` on, because the partition's log is truncated there and receives other
+    /// records at these offsets. The leaders before `leaderEpoch` are fenced, because they have the removed records.
+    public func truncate(
+        _ key: ShareStateKey, at end: Offset, leaderEpoch: LeaderEpoch, _ ticket: RequestTicket,
+        time: Timestamp
+    ) -> [ShareStateEffect] {
+        guard let known = entries[key]?.state else { return [.reply(ticket, .done)] }
+        var after = known
+        after.startOffset = min(known.startOffset, end)
+        after.batches.removeAll(from: end)
+        if after != known {
+            after.deliveryCompleteCount = Int32(clamping: after.batches.finishedCount)
+        }
+        after.leaderEpoch = max(known.leaderEpoch, leaderEpoch)
+        guard after != known else { return [.reply(ticket, .done)] }
+        return [
+            .write(
+                [snapshotOrTombstone(key, after.snapshot(at: time))],
+                response: PendingShareStateReply(ticket: ticket, reply: .done))
+        ]
+    }
+
     private func reject(_ ticket: RequestTicket, _ error: ErrorCode) -> [ShareStateEffect] {
         [.reply(ticket, .rejected(error))]
     }

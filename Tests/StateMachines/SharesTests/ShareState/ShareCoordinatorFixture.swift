@@ -89,6 +89,15 @@ final class ShareCoordinatorFixture {
         submit { shard, ticket in shard.delete(Self.key(partition), ticket) }
     }
 
+    func truncate(at end: Int64, leader: Int32) {
+        for key in shard.keys(of: Self.topic) {
+            _ = submit { shard, ticket in
+                shard.truncate(
+                    key, at: Offset(end), leaderEpoch: LeaderEpoch(leader), ticket, time: time)
+            }
+        }
+    }
+
     func summary(_ partition: Int32 = 0) -> ShareStateReply? {
         submit { shard, ticket in shard.summarize(Self.key(partition), ticket) }
     }

@@ -45,6 +45,24 @@ struct ShareCoordinatorShardTests {
         #expect(fixture.formattedState() == "0/0 \(last)+0 ")
     }
 
+    @Test
+    func `a truncation discards the share state of removed records and fences earlier leaders`() {
+        let fixture = ShareCoordinatorFixture()
+        fixture.initialize()
+        fixture.write(start: 5, complete: 3, "5-9:0x1 12-14:2x1")
+        var states: [String?] = []
+        for end: Int64 in [20, 13, 2, 2] {
+            fixture.truncate(at: end, leader: 7)
+            states.append(fixture.failOver().formattedState())
+        }
+        let expected = [
+            "0/7 5+3 5-9:0x1 12-14:2x1", "0/7 5+1 5-9:0x1 12:2x1", "0/7 2+0 ", "0/7 2+0 ",
+        ]
+        #expect(states == expected)
+        #expect(fixture.kinds == "susss")
+        #expect(fixture.write(leader: 6, start: 15) == .rejected(.fencedLeaderEpoch))
+    }
+
     @Test func `share state reads and writes from an older leader epoch are fenced`() throws {
         let fixture = ShareCoordinatorFixture()
         fixture.initialize()

@@ -1,0 +1,64 @@
+internal import Configuration
+package import InternalRecords
+internal import Metadata
+package import Model
+
+/// The decisions about the topic configs that follow the source (decision 0476).
+extension MirrorPlanner {
+    /// The configs that determine which records compaction may remove.
+    package static let compactionConfigs = [
+        "cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms",
+    ]
+
+    /// Returns the changes that give a topic the source's configs, and the names of the configs that Martlet rejects.
+    ///
+    /// A config that the source's topic only inherits is also set if this cluster has another default.
+    package func configChanges(of topic: Identifier, to source: SourceTopicConfigs)
+        -> (changes: [ClusterMirrorChange.TopicConfig], rejected: [String])
+    {
+        let present = image.dictionary(of: ConfigResource(.topic, topic))
+        var (changes, rejected): ([ClusterMirrorChange.TopicConfig], [String]) = ([], [])
+        let ignored = source.isFenced ? SourceTopicConfigs.fence : [:]
+        for (name, value) in source.values.sorted(by: { $0.key < $1.key })
+        where ignored[name] == nil && settings.copies(config: name) {
+            do throws(ConfigError) {
+                let isNeeded = source.neededNames.contains(name) || differsFromDefault(name, value)
+                let wanted = try isNeeded ? TopicConfiguration.check(name, value) : nil
+                if wanted != present[name] { changes.append(.init(name: name, value: wanted)) }
+            } catch {
+                rejected.append(name)
+            }
+        }
+        return (changes, rejected)
+    }
+
+    private func differsFromDefault(_ name: String, _ value: String) -> Bool {
+        guard let inherited = TopicConfiguration.resolve(name, overrides: [:], broker: broker)
+        else { return false }
+        return inherited.setting.kind.canonical(value) != inherited.value
+    }
+
+    /// Returns the topics of a change from `store` that this cluster compacts. The cut allows the compaction of further
+    /// records, so the source's `compactionConfigs` of these topics must be read after the cut's last sweep.
+    package func compactedTopics(in cut: ClusterMirrorChange) -> [Identifier] {
+        cut.topics.map(\.name).filter { name in
+            let overrides = image.dictionary(of: ConfigResource(.topic, name))
+            let policy = TopicConfiguration.resolve(
+                "cleanup.policy", overrides: overrides, broker: broker)
+            return policy?.value?.split(separator: ",").contains("compact") == true
+        }
+    }
+
+    /// Returns a change from `store` that also applies the source's configs, so that no record of the cut is compacted
+    /// under a policy that the source had replaced before it received that record.
+    package func cut(
+        _ cut: ClusterMirrorChange, applying configs: [Identifier: SourceTopicConfigs]
+    ) -> ClusterMirrorChange {
+        var result = cut
+        for (index, topic) in cut.topics.enumerated() {
+            guard let source = configs[topic.name] else { continue }
+            result.topics[index].configs = configChanges(of: topic.name, to: source).changes
+        }
+        return result
+    }
+}

@@ -1,0 +1,71 @@
+import Controller
+import InternalRecords
+import Metadata
+import MirrorCore
+import Model
+import TestSupport
+import Testing
+
+/// Tests of the ACLs of a mirror that has the topics `orders` and `stock`.
+struct MirrorAclTests {
+    private static let movedTopic = AclBinding(.allow, "User:moved", .read, on: .topic, "orders")
+    private static let movedGroup = AclBinding(.allow, "User:moved", .read, on: .group, "billing")
+    private static let otherTopic = AclBinding(.allow, "User:other", .read, on: .topic, "stock")
+    private static let otherGroup = AclBinding(.allow, "User:other", .read, on: .group, "counting")
+    private static let allTopics = AclBinding(.allow, "User:audit", .read, on: .topic, "*")
+    private static let all = [movedTopic, movedGroup, otherTopic, otherGroup, allTopics]
+
+    private var fixture: MirrorFixture
+
+    init() throws {
+        fixture = try MirrorFixture()
+        try fixture.start()
+        let source = try #require(MirrorFixture.source(id: 501)["orders"])
+        try fixture.submit(
+            fixture.planner().discover(
+                .init("stock", source, SourceTopicConfigs()), defaultReplicationFactor: 1, now: 0))
+    }
+
+    /// Follows a source with these ACLs, and returns the destination's ACLs and the warning.
+    @discardableResult
+    private mutating func follow(_ source: [AclBinding]) throws -> (
+        acls: Set<AclBinding>, warning: String
+    ) {
+        let planner = try fixture.planner()
+        let relevant = planner.relevantAcls(among: source.map { .init($0) })
+        if let change = planner.follow(acls: relevant) { try fixture.submit(change) }
+        var found: Set<AclBinding> = []
+        fixture.image.forEachAcl { found.insert($1) }
+        return (found, planner.warning(aboutAclsMissingFrom: relevant) ?? "")
+    }
+
+    @Test mutating func `the source cannot revoke the ACLs of a topic that has failed over`() throws
+    {
+        try follow(Self.all)
+        try fixture.run(.stop)
+        let (acls, warning) = try follow([])
+        #expect(acls == [Self.movedTopic, Self.movedGroup, Self.allTopics])
+        #expect(warning.contains("1 ACL(s)") && warning.contains("User:audit on *"))
+    }
+
+    @Test mutating func `the mirror creates no ACL that concerns only failed-over topics`() throws {
+        try follow([Self.movedTopic])
+        try fixture.run(.stop)
+        let added = AclBinding(.allow, "User:new", .read, on: .topic, "ord", pattern: .prefixed)
+        let (acls, warning) = try follow(Self.all + [added])
+        #expect(acls == Set(Self.all).subtracting([Self.movedGroup]) && warning.isEmpty)
+    }
+
+    @Test mutating func `a local ACL of a mirrored topic that the source lacks causes a warning`()
+        throws
+    {
+        let unrelated = AclBinding(.allow, "User:local", .read, on: .topic, "local")
+        let creation = try fixture.controller.createAcls([
+            Self.movedTopic, Self.otherTopic, unrelated,
+        ])
+        try fixture.apply(creation)
+        let (acls, warning) = try follow([Self.otherTopic])
+        #expect(acls.count == 3 && warning.contains("1 ACL(s)"))
+        #expect(warning.contains("User:moved on orders"))
+    }
+}

@@ -1,0 +1,61 @@
+"""Tests the schema registry and the share groups of clusters whose logs a mirror truncates."""
+
+import pytest
+
+from support.schemas.schema_registry import Registry, record_schema
+from support.storage.backups import LIMIT
+from support.storage.mirrors import MirrorTestCase, new_cluster, write
+
+pytestmark = pytest.mark.deferrable
+
+SHARE_STATE = {
+    f"share.coordinator.state.topic.{name}": 1 for name in ("num.partitions", "replication.factor", "min.isr")
+}
+
+
+class Services(MirrorTestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.source, cls.destination = (
+            cls.enterClassContext(new_cluster(number, **SHARE_STATE)).start(LIMIT) for number in (0, 1)
+        )
+
+    def fail_back(self, topic):
+        self.start_mirror(self.destination, self.source, topic).tool("--switch", "--topics", topic)
+
+    def test_the_registries_of_both_clusters_discard_the_schemas_beyond_the_cut(self):
+        shared, lost, new = (record_schema("Order", name) for name in ("shared", "lost", "new"))
+        with Registry(self.source) as first:
+            first.register("shared", shared)
+            mirror = self.start_mirror(self.source, self.destination, "_schemas", mirror_cut_interval_ms=3600000)
+            self.until("the cut", lambda: mirror.cut("_schemas"))
+            with Registry(self.destination, 2) as second:
+                lost_id = first.register("lost", lost)
+                self.until("the copy", lambda: mirror.topic("_schemas")["partitions"][0]["offsetsBeyondCut"])
+                # This request starts a read up to an offset that the failover removes.
+                self.assertEqual(second.ok("GET", "/subjects"), ["shared"])
+                mirror.tool("--stop", "--topics", "_schemas")
+                self.assertEqual(second.register("new", new), lost_id)
+            self.fail_back("_schemas")
+            self.until("the new schema", lambda: '"new"' in first.ok("GET", f"/schemas/ids/{lost_id}")["schema"])
+            self.assertEqual(first.ok("GET", "/subjects"), ["new", "shared"])
+            self.assertGreater(first.register("lost", lost), lost_id)
+
+    def test_a_share_group_receives_the_records_at_the_offsets_that_a_failback_has_removed(self):
+        def consume(count):
+            limits = "--max-messages", str(count), "--timeout-ms", str(LIMIT * 1000)
+            return self.admin(self.source, "console-share-consumer", "--topic=jobs", "--group=workers", *limits).split()
+
+        self.source.create_topic("jobs", 1)
+        group = "--entity-type=groups", "--entity-name=workers"
+        self.admin(self.source, "configs", "--alter", *group, "--add-config", "share.auto.offset.reset=earliest")
+        write(self.source, "jobs", ["shared"])
+        mirror = self.start_mirror(self.source, self.destination, "jobs")
+        self.wait_for_cut(mirror, "jobs", [1])
+        mirror.tool("--stop", "--topics", "jobs")
+        write(self.source, "jobs", ["divergent"])
+        self.assertEqual(consume(2), ["shared", "divergent"])
+        write(self.destination, "jobs", ["new"])
+        self.fail_back("jobs")
+        write(self.source, "jobs", ["last"])
+        self.assertEqual(consume(1), ["new"])
