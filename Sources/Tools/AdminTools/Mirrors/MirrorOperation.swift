@@ -28,8 +28,10 @@ struct MirrorOperation {
     }
 
     func run(_ action: ClusterMirrorAction) async throws(ToolFailure) -> Int32 {
-        // Describe the mirror first, because the number of offsets beyond the cut is unavailable after the failover.
-        let before = action == .stop ? try await describe()?.mirrors.first : nil
+        // Describe the mirror first, because its warnings and the number of offsets beyond the cut are unavailable
+        // after the failover.
+        let isFailover = action == .stop || action == .switchOver
+        let before = isFailover ? try await describe()?.mirrors.first : nil
         let result = try await execute(command)
         for warning in result.warnings { output.error("Warning: \(warning)") }
         let list = result.selectedTopics.map(\.text).joined(separator: ", ")
@@ -50,7 +52,11 @@ struct MirrorOperation {
             _ = try await wait(for: result)
             output.line("Paused \(result.selectedTopics.count) topic(s) in mirror \(name): \(list)")
         case .stop: return try await finishStop(result, before: before)
-        case .switchOver: return try await finishSwitch(result)
+        case .switchOver:
+            for warning in before?.warnings ?? [] where !result.warnings.contains(warning) {
+                output.error("Warning: \(warning)")
+            }
+            return try await finishSwitch(result)
         case .describe, .verifySwitch: break
         }
         return ExitCode.success
