@@ -15,10 +15,11 @@ struct IdentifierFieldTests {
         "UnknownStateFilters", "Value",
     ]
 
-    /// The further text fields of the messages about cluster mirrors: cluster IDs, addresses, patterns and sentences.
+    /// The further text fields of the messages about cluster mirrors: cluster IDs, addresses, patterns, config keys and
+    /// sentences.
     private static let mirrorTextFields: Set<Substring> = [
-        "BootstrapServers", "ExcludedTopics", "IncludedTopics", "Problem", "Problems",
-        "SourceClusterId", "Topics", "UpstreamClusterIds", "Warnings",
+        "BootstrapServers", "ExcludedTopics", "FollowedConfigs", "IncludedTopics", "Problem",
+        "Problems", "SourceClusterId", "Topics", "UpstreamClusterIds", "Warnings",
     ]
 
     @Test func `every protocol schema field that contains a name or an ID is typed as identifier`()

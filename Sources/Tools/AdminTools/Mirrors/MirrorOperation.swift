@@ -142,7 +142,7 @@ struct MirrorOperation {
     /// Waits up to `quietPeriod` until the source has confirmed the logs of resumed topics, or until a topic has failed
     /// again. Returns the topics, and warns of each topic that is not being copied yet.
     private func waitForSource(of resumed: [Topic]) async throws(ToolFailure) -> [Topic] {
-        let (names, start) = (Set(resumed.map(\.name)), await admin.wallTime())
+        let (start, names) = (await admin.wallTime(), Set(resumed.map(\.name)))
         while true {
             let topics = try await describe()?.mirrors.first?.topics.filter {
                 names.contains($0.name)
