@@ -276,6 +276,6 @@ extension MetadataRecord {
         guard case .config(let record) = self else { return false }
         return record.name.hasPrefix("balancer.")
             || record.name == "remote.log.storage.owner.tokens"
-            || record.name == "remote.log.storage.deleted.topics"
+            || DeletedTieredTopics.isConfig(record.name)
     }
 }

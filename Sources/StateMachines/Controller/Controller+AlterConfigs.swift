@@ -58,6 +58,7 @@ extension Controller {
                 .union(Self.tieredStorageStateConfigs)
             let present = image.config(of: resource).keys.filter {
                 !named.contains($0) && !(isBroker && BalancerRequests.isBalancerConfig($0))
+                    && !DeletedTieredTopics.isConfig($0)
             }
             return ConfigAlteration(
                 resource,
@@ -229,7 +230,9 @@ extension Controller {
         } catch {
             throw ControllerError(.invalidConfig, error.description)
         }
-        guard wanted.count <= Self.configsPerResourceMax else {
+        // The controller adds the configs with deleted topics itself, and they must not block other changes.
+        let stored = image.config(of: resource).keys.count(where: DeletedTieredTopics.isConfig)
+        guard wanted.count - stored <= Self.configsPerResourceMax else {
             throw ControllerError(
                 .invalidConfig,
                 "A resource can have at most \(Self.configsPerResourceMax) dynamic configs. Delete some first."

@@ -6,22 +6,14 @@ internal import Model
 /// The controller's part in deleting tiered topics, and in *attaching* a topic, which creates the topic from segments
 /// that are already in a bucket (decision 0372).
 extension Controller {
-    private static let deletedTopicsConfig = "remote.log.storage.deleted.topics"
-    /// The maximum number of IDs in `deletedTopicsConfig`. That many IDs fit into one config value.
-    private static let deletedTieredTopicsMax = 1_000
     /// The highest initial leader epoch of an attached topic. The limit leaves enough epochs for later elections.
     private static let attachedEpochMax = LeaderEpoch(Int32.max / 2)
 
     /// The configs that the legacy AlterConfigs keeps if a client omits them.
     static let tieredStorageStateConfigs = [
-        deletedTopicsConfig, "remote.log.storage.owner.tokens", "remote.log.storage.read.only",
+        "remote.log.storage.owner.tokens", "remote.log.storage.read.only",
         RestoreSettings.boundaryName,
     ]
-
-    private var deletedTieredTopics: [String] {
-        let value = image.config(Self.deletedTopicsConfig, of: ConfigResource(.broker, "")) ?? ""
-        return value.split(separator: ",").map(String.init)
-    }
 
     /// Records which of the deleted topics may have remote segments, so that a broker can delete the segments even if
     /// it has not seen the deletion (decision 0371).
@@ -33,10 +25,9 @@ extension Controller {
             }
         }.map(\.description)
         guard !tiered.isEmpty else { return }
-        let added = Set(tiered)
-        let ids = deletedTieredTopics.filter { !added.contains($0) } + tiered
-        let value = ids.suffix(Self.deletedTieredTopicsMax).joined(separator: ",")
-        draft.append(.config(ConfigRecord(.broker, "", Self.deletedTopicsConfig, value)))
+        for (name, value) in DeletedTieredTopics.changes(adding: tiered, to: image) {
+            draft.append(.config(ConfigRecord(.broker, "", name, value)))
+        }
     }
 
     /// Returns the ID that the request has chosen for an attached topic. Throws if the cluster has used that ID.
@@ -49,7 +40,7 @@ extension Controller {
                 .invalidRequest, "The ID or the leader epoch of the attached topic is invalid.")
         }
         guard draft.image.topic(id) == nil, image.deletedTopic(id) == nil,
-            !deletedTieredTopics.contains(id.description)
+            !DeletedTieredTopics.ids(in: image).contains(id.description)
         else {
             throw ControllerError(
                 .invalidRequest,

@@ -54,4 +54,24 @@ struct TieredTopicTests {
         #expect(recorded == id.description)
         #expect(attach("t", id: id) == .invalidRequest)
     }
+
+    @Test mutating func `the metadata keeps more deleted tiered topics than fit into one config`()
+        throws
+    {
+        try cluster.start([1])
+        let ids = (1...2_100).map { TopicID(UUID(high: 7, low: $0)) }
+        for group in [ids[..<1_050], ids[1_050...]] {
+            for id in group {
+                #expect(attach(Identifier("t\(id.uuid.low)"), id: id) == nil)
+            }
+            cluster.applyResult(
+                try cluster.controller.deleteTopics(group.map { .id($0) }, at: cluster.date))
+        }
+        let allBrokers = ConfigResource(.broker, "")
+        cluster.applyResult(
+            cluster.controller.replaceConfigs([(allBrokers, [])], validateOnly: false))
+        #expect(DeletedTieredTopics.ids(in: cluster.image) == Set(ids.map(\.description)))
+        let values = cluster.image.dictionary(of: allBrokers).values
+        #expect(values.allSatisfy { $0.utf8.count <= Int(Int16.max) })
+    }
 }

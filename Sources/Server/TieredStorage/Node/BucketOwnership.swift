@@ -210,7 +210,11 @@ extension ShardContext {
     var isBucketReadOnly: Bool { brokerSettings.flag(BucketOwner.readOnlyConfigName) }
 
     /// The owner tokens in the cluster metadata, with the newest token last.
-    var ownerTokens: [String] { clusterWideList(BucketOwner.tokensConfigName) }
+    /// Unlike `brokerSettings`, this property ignores `server.properties`.
+    var ownerTokens: [String] {
+        (image.config(BucketOwner.tokensConfigName, of: ConfigResource(.broker, "")) ?? "")
+            .split(separator: ",").map(String.init)
+    }
 
     /// The sorted inter-broker addresses of all registered brokers.
     var brokerAddresses: [String] { image.allBrokers.compactMap { address(of: $0.id) }.sorted() }
@@ -218,11 +222,5 @@ extension ShardContext {
     fileprivate func address(of broker: BrokerID) -> String? {
         image.broker(broker)?.endpoint(of: node.configuration.interBrokerListener)
             .map { "\($0.host):\($0.port)" }
-    }
-
-    /// Returns a list from the cluster metadata. Unlike `brokerSettings`, this method ignores `server.properties`.
-    func clusterWideList(_ name: String) -> [String] {
-        (image.config(name, of: ConfigResource(.broker, "")) ?? "").split(separator: ",").map(
-            String.init)
     }
 }

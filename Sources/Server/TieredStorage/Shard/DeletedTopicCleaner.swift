@@ -10,7 +10,7 @@ internal import Telemetry
 /// Deletes the remote segments of topics that were deleted and can no longer be undeleted (decision 0259).
 ///
 /// Any broker can delete the segments, so the cleanup does not depend on the topic's former leaders. The broker must
-/// have seen the deletion of the topic, or find the topic's ID in `remote.log.storage.deleted.topics`. Otherwise the
+/// have seen the deletion of the topic, or find the topic's ID in `DeletedTieredTopics`. Otherwise the
 /// broker keeps the segments of a topic that the cluster metadata lacks, because that metadata may be incomplete.
 final class DeletedTopicCleaner {
     /// The number of task intervals that a broker waits for each live broker with a lower ID. The broker with the
@@ -51,8 +51,8 @@ final class DeletedTopicCleaner {
         deletionTimes = deletionTimes.filter {
             remaining.contains($0.key) || now - $0.value < Self.memoryTime
         }
-        if !remaining.isEmpty {
-            let recorded = Set(context.clusterWideList("remote.log.storage.deleted.topics"))
+        if remaining.contains(where: { deletionTimes[$0] == nil }) {
+            let recorded = DeletedTieredTopics.ids(in: context.image)
             for id in remaining where deletionTimes[id] == nil && recorded.contains(id.description)
             {
                 deletionTimes[id] = now

@@ -1,0 +1,42 @@
+internal import Model
+
+/// The cluster-wide configs that list the IDs of all deleted tiered topics (decision 0467).
+///
+/// The config `configName` has the newest IDs. When that config is full, its value moves to a config whose name has a
+/// numeric suffix, because the length of a config value is limited.
+public enum DeletedTieredTopics {
+    public static let configName = "remote.log.storage.deleted.topics"
+    /// The maximum number of IDs in one config.
+    static let idsPerConfigMax = 1_000
+    private static let allBrokers = ConfigResource(.broker, "")
+
+    /// Returns true if `name` is the name of one of the configs.
+    public static func isConfig(_ name: String) -> Bool { name.hasPrefix(configName) }
+
+    /// Returns the IDs of all deleted tiered topics, in their text form.
+    public static func ids(in image: MetadataImage) -> Set<String> {
+        Set(image.config(of: allBrokers).keys.filter(isConfig).flatMap { ids(of: $0, in: image) })
+    }
+
+    /// Returns the new values of the configs that change if `added` is added to the list.
+    public static func changes(adding added: [String], to image: MetadataImage)
+        -> [(name: String, value: String)]
+    {
+        let addedIDs = Set(added)
+        var newest = (ids(of: configName, in: image).filter { !addedIDs.contains($0) } + added)[...]
+        var changes: [(name: String, value: String)] = []
+        var number = 0
+        while newest.count > idsPerConfigMax {
+            number += 1
+            let name = "\(configName).\(number)"
+            guard image.config(name, of: allBrokers) == nil else { continue }
+            changes.append((name, newest.prefix(idsPerConfigMax).joined(separator: ",")))
+            newest = newest.dropFirst(idsPerConfigMax)
+        }
+        return changes + [(configName, newest.joined(separator: ","))]
+    }
+
+    private static func ids(of name: String, in image: MetadataImage) -> [String] {
+        (image.config(name, of: allBrokers) ?? "").split(separator: ",").map(String.init)
+    }
+}
