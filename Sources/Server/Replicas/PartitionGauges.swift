@@ -36,8 +36,10 @@ package final class PartitionGauges {
     /// The number of gauge refreshes between log size updates, which are costly because they sum over all segments.
     private static let roundsBetweenSizes = 10
     private var round = 0
-    /// The partitions that had no usable log at the previous refresh.
-    private var previouslyUnusable: Set<PartitionKey> = []
+    /// The number of refreshes that an elected replica may take to compare its log with the remote segments.
+    private static let remoteCheckRoundsMax = 30
+    /// For each partition without a usable log, the number of consecutive refreshes that have found it so.
+    private var unusableRounds: [PartitionKey: Int] = [:]
 
     package init(registry: Metrics) {
         self.registry = registry
@@ -120,14 +122,19 @@ package final class PartitionGauges {
         let unusable = Set(idle).union(replicaManager.placement.replicasWithoutLog).filter {
             context.image.partition($0)?.leader == context.nodeID
         }
-        let descriptions = unusable.intersection(previouslyUnusable).compactMap { key in
+        unusableRounds = Dictionary(
+            uniqueKeysWithValues: unusable.map { ($0, unusableRounds[$0, default: 0] + 1) })
+        let overdue = unusable.filter { key in
+            let isWaiting = replicaManager.partitions[key]?.isWaitingToLead == true
+            return unusableRounds[key, default: 0] > (isWaiting ? Self.remoteCheckRoundsMax : 1)
+        }
+        let descriptions = overdue.compactMap { key in
             context.image.topic(key.topicID).map { topic in
                 let cause =
                     replicaManager.partitions[key]?.unusableLogCause ?? "its log cannot be opened"
                 return "\(TopicPartition(topic.name, key.partition)) (\(cause))"
             }
         }
-        previouslyUnusable = unusable
         unusableLogs.set(Int64(descriptions.count))
         context.node.health.setUnusableLogs(descriptions, ofLoop: context.index)
     }
@@ -188,6 +195,7 @@ extension Partition {
     /// The reason why this replica does not lead although the metadata names it as the leader.
     fileprivate var unusableLogCause: String {
         if isOffline { return "its log directory is offline" }
+        if isWaitingToLead { return "its log has not been compared with the remote segments yet" }
         guard let epoch = log.latestEpoch, epoch > assigned.leaderEpoch else {
             return "its log cannot be written, or another copy is in an offline directory"
         }

@@ -44,7 +44,8 @@ extension PluginSettingsReader {
             throw error(Self.backendName, "\(urlKey) also selects a store. Remove one of the two.")
         case (nil, nil):
             throw RemoteStorageSettingsError(
-                key: urlKey, "Tiered storage needs a store. Set s3://bucket/prefix or file:///path."
+                key: urlKey, isMissing: true,
+                "Tiered storage needs a store. Set s3://bucket/prefix or file:///path."
             )
         case (nil, Self.directoryClass?):
             let root = try required("storage.root")

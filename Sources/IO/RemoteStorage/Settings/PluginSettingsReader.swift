@@ -4,13 +4,17 @@ public struct RemoteStorageSettingsError: Error, Hashable, Sendable, CustomStrin
     public let key: String
     /// The problem and its remedy, as complete sentences that contain no secrets.
     public let reason: String
+    private let isMissing: Bool
 
-    init(key: String, _ reason: String) {
+    init(key: String, isMissing: Bool = false, _ reason: String) {
+        self.isMissing = isMissing
         self.key = key
         self.reason = reason
     }
 
-    public var description: String { "The setting \(key) is invalid. \(reason)" }
+    public var description: String {
+        "The setting \(key) is \(isMissing ? "missing" : "invalid"). \(reason)"
+    }
 }
 
 /// A reader of the settings that Kafka passes to a remote storage plug-in. The reader tracks which settings were never

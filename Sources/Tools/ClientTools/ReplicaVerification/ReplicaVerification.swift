@@ -53,7 +53,11 @@ struct ReplicaVerification: Sendable {
             progress.advance(by: 1)
             outcomes.append(outcome)
             progress.clear()
-            for line in Self.lines(outcome, of: plan.partition) { output.line(line) }
+            // Most partitions of the internal topics are empty, and their lines would hide the other results.
+            let isQuiet =
+                outcome.findings.isEmpty && outcome.range.isEmpty
+                && plan.partition.topic.text.hasPrefix("__")
+            for line in Self.lines(outcome, of: plan.partition) where !isQuiet { output.line(line) }
             output.flush()
         }
         progress.clear()
