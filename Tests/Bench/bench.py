@@ -70,7 +70,7 @@ PARTS = {
     "streams": (streams.compare, 260, 25),
     "streams-recovery": (streams.recover, 40, 2),
     "tiered": (tiered_storage.measure, 190, 130),
-    "tiered-latency": (tiered_storage.measure_paced_latency, 15, 50),
+    "tiered-latency": (tiered_storage.measure_paced_latency, 25, 90),
     "tiered-read-ahead": (tiered_storage.measure_read_ahead, 150, 0),
 }
 QUICK = ("loads", "start", "idle")

@@ -37,8 +37,16 @@ ARCHIVE = Load(client="librdkafka", records=1_000_000, partitions=1)
 STEADY = Load(client="librdkafka", records=200_000, partitions=1, rate=10_000, linger=0)
 # The rate of the paced remote reads in bytes per second, which leaves about half of two cores idle.
 PACED_RATE = 20_000_000
+PACED_PRODUCER = replace(STEADY, records=7_500, rate=1_500, size=8_192)
+# The consumer reads for 6.5 seconds, which is slightly longer than the producer writes.
+PACED_ARCHIVE = replace(ARCHIVE, records=int(PACED_RATE * 6.5) // ARCHIVE.size)
 CONSUMERS, REMOTE_SEGMENTS = 200, 1_000_000
 SEGMENT_BYTES, CACHE_BYTES = 64 << 20, 256 << 20
+BROKER_SETTINGS = {
+    "log_flush_before_ack": "false",
+    "remote_log_reader_cache_bytes": CACHE_BYTES,
+    "deleted_topic_retention_ms": 0,
+}
 METADATA_COUNT = "kafka_server_brokertopicmetrics_remotelogmetadatacount"
 REMOTE_BYTES = [f"kafka_server_brokertopicmetrics_remote{kind}bytes_total" for kind in ("copy", "fetch")]
 # The warm-up rounds after which the JIT compiler has optimized Kafka's read path.
@@ -237,8 +245,7 @@ def cluster_on_s3(archive, programs):
         relay = stack.enter_context(contextlib.closing(DelayingRelay(store.port)))
         stack.enter_context(mock.patch.dict(os.environ, CREDENTIALS))
         url = f"s3://{BUCKET}/bench?endpoint=http://127.0.0.1:{relay.port}&path-style=true"
-        settings = {"log_flush_before_ack": "false", "remote_log_reader_cache_bytes": CACHE_BYTES}
-        cluster = stack.enter_context(TieredCluster(1, url, deleted_topic_retention_ms=0, **settings))
+        cluster = stack.enter_context(TieredCluster(1, url, **BROKER_SETTINGS))
         create_archive(cluster.start(), archive, programs)
         yield cluster, store, relay
 
@@ -273,31 +280,21 @@ def download_at_paced_rate(port, key):
     time.sleep(max(0, due - time.monotonic()))
 
 
-def measure_paced_latency(table, runs, programs):
-    """Measures the produce latency during uploads and remote reads, at rates that leave the cores half idle.
+@contextlib.contextmanager
+def cluster_on_directory(archive, programs):
+    """Starts one broker whose store is a directory, and uploads the archive."""
+    with tempfile.TemporaryDirectory(prefix="martlet-bucket-") as bucket:
+        with TieredCluster(1, f"file://{bucket}", **BROKER_SETTINGS) as cluster:
+            create_archive(cluster.start(), archive, programs)
+            yield cluster
 
-    The control downloads from the store at the same rate, but without the broker. It shows how much the store and its
-    client delay the producer merely because they share its cores.
-    """
-    if not WEED:
-        print("Tiered storage was not measured on S3, because SeaweedFS is not installed.", flush=True)
-        return
-    steady = replace(STEADY, records=7_500, rate=1_500, size=8_192)
-    # The consumer reads for slightly longer than the producer writes.
-    archive = replace(ARCHIVE, records=int(PACED_RATE * (steady.records / steady.rate + 1.5)) // ARCHIVE.size)
-    with (
-        cluster_on_s3(archive, programs) as (cluster, store, relay),
-        cluster.broker_config("remote.log.manager.fetch.max.bytes.per.second", PACED_RATE),
-    ):
-        # In production, the store and the consumer have their own machines, and do not compete with the producer.
-        lower_priority_of_store(store.process.pid)
-        key = min(key for key in store.keys("bench") if key.endswith(".log"))
-        readers = {
-            "remote reads": partial(read_archive, cluster, archive, programs),
-            "control": partial(download_at_paced_rate, relay.port, key),
-        }
+
+def measure_phases(table, runs, cluster, programs, store_name, **other_readers):
+    """Measures the produce latency alone, during uploads, during remote reads and during each of `other_readers`."""
+    readers = {"remote reads": partial(read_archive, cluster, PACED_ARCHIVE, programs), **other_readers}
+    with cluster.broker_config("remote.log.manager.fetch.max.bytes.per.second", PACED_RATE):
         for name, is_synced in ("synced", "true"), ("not synced", "false"):
-            measure = partial(measure_phase, cluster, steady, programs, flush_before_ack=is_synced)
+            measure = partial(measure_phase, cluster, PACED_PRODUCER, programs, flush_before_ack=is_synced)
             results = {phase: [] for phase in ("alone", "uploads", *readers)}
             for _ in range(runs):
                 # A restart empties the broker's cache.
@@ -307,14 +304,32 @@ def measure_paced_latency(table, runs, programs):
                 for phase, read_once in readers.items():
                     with reading_repeatedly(read_once, os.SCHED_IDLE):
                         results[phase].append(measure())
-            print_phases(table, name, results)
+            print_phases(table, f"{store_name}, {name}", results)
+
+
+def measure_paced_latency(table, runs, programs):
+    """Measures the produce latency during uploads and remote reads, at rates that leave the cores half idle.
+
+    A directory needs no server, so its results show the effect of the broker alone. On S3, a control downloads at the
+    same rate without the broker. It shows how much the store delays the producer merely because they share the cores.
+    """
+    with cluster_on_directory(PACED_ARCHIVE, programs) as cluster:
+        measure_phases(table, runs, cluster, programs, "directory")
+    if not WEED:
+        print("Tiered storage was not measured on S3, because SeaweedFS is not installed.", flush=True)
+        return
+    with cluster_on_s3(PACED_ARCHIVE, programs) as (cluster, store, relay):
+        # In production, the store and the consumer have their own machines, and do not compete with the producer.
+        lower_priority_of_store(store.process.pid)
+        key = min(key for key in store.keys("bench") if key.endswith(".log"))
+        measure_phases(table, runs, cluster, programs, "S3", control=partial(download_at_paced_rate, relay.port, key))
 
 
 def print_phases(table, name, results):
     alone = [p99 for p99, _, _ in results["alone"]]
     for phase, figures in results.items():
         p99, idle, remote_rate = map(list, zip(*figures))
-        table.row(f"tiered: produce p99, {name}, {phase}", p99, "ms")
+        table.row(f"tiered p99: {name}, {phase}", p99, "ms")
         table.row("  idle time of the cores", idle, "%", digits=0)
         if phase != "alone":
             table.row("  uploads and remote reads of the broker", remote_rate, "MB/s", digits=0)
