@@ -93,7 +93,9 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("TimeFormats", uses: "Platform", "TextFormats"),
         module("ObjectAccess", uses: "HTTP"),
         module("ObjectStore", uses: "Cryptography", "HTTPClient", "ObjectAccess", "TimeFormats"),
-        module("RemoteStorage", uses: "Cryptography", "ObjectAccess", "RemoteLogMetadata"),
+        module(
+            "RemoteStorage", uses: "Cryptography", "LogStorage", "ObjectAccess", "RemoteLogMetadata"
+        ),
         module("SQLClient", uses: "CSQL", "Platform"),
         module(
             "IdentityProviders", uses: "CKerberos", "Cryptography", "HTTPClient", "TextFormats",
@@ -200,7 +202,7 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ToolKit", uses: "ClientSetup", "Diagnostics", "Metadata", "TimeFormats"),
         module("AdminTools", uses: "Balancing", "LogStorage", "ToolKit", for: .size),
         module("TieredBucket", uses: "ObjectStore", "RemoteStorage", "ToolKit", for: .size),
-        module("ClientTools", uses: "LogStorage", "RegistryClient", "TieredBucket"),
+        module("ClientTools", uses: "RegistryClient", "TieredBucket"),
         module("StorageTools", uses: "QuorumRecovery", "RegistryServer", "ToolKit", for: .size),
         module("BackupTools", uses: "BackupRuntime", "StorageTools", "TieredBucket", for: .size),
         module("NodeTools", uses: "BackupTools", "Balancing", for: .size),

@@ -103,7 +103,7 @@ enum ModuleLayers {
         "ChildSupervision": ModuleSet(modules: ["Telemetry"]),
         "ObjectStore": ModuleSet(modules: ["Cryptography"]),
         "RemoteStorage": ModuleSet(modules: [
-            "Compression", "Cryptography", "Records", "RemoteLogMetadata",
+            "Compression", "Cryptography", "LogStorage", "Records", "RemoteLogMetadata",
         ]),
         "BackupRuntime": ModuleSet(modules: ["ProducerState"]),
         "MirrorCore": ModuleSet(modules: ["Metadata"]),

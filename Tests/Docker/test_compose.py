@@ -141,7 +141,7 @@ class TieredStorage(ComposeTest):
         consumed = self.martlet("console-consumer", "--topic events --from-beginning --max-messages 10000")
         self.assertEqual(len(consumed.splitlines()), 10_000)
         verification = self.martlet("verify", "--topic events --config /opt/kafka/config/server.properties")
-        self.assertIn("The bucket has the remote segments of all 1 tiered partitions.", verification)
+        self.assertIn("The bucket has the remote segments of 1 tiered partition.", verification)
 
 
 class Failover(ComposeTest):

@@ -10,6 +10,8 @@ public struct ListedSegment: Hashable, Sendable {
     public fileprivate(set) var sizes: [RemoteObjectKind: Int64] = [:]
     /// True if the segment has a deletion mark.
     public fileprivate(set) var isDeleted = false
+    /// The start offsets of all listed segments of the same partition.
+    fileprivate(set) var partitionStartOffsets: Set<Offset> = []
 
     /// True if the segment has a manifest. Otherwise its upload or its deletion has not finished.
     public var hasManifest: Bool { sizes[.manifest] != nil }
@@ -37,12 +39,21 @@ public struct BucketInventory: Sendable {
                 segments[segments.count - 1].isDeleted = true
             }
         }
+        func partition(of segment: ListedSegment) -> PartitionKey {
+            PartitionKey(TopicID(segment.name.topicID), segment.name.partition)
+        }
+        let starts = Dictionary(grouping: segments, by: partition).mapValues {
+            Set($0.map(\.name.startOffset))
+        }
+        for index in segments.indices {
+            segments[index].partitionStartOffsets = starts[partition(of: segments[index])] ?? []
+        }
     }
 }
 
 extension RemoteStorageManager {
     /// The limit of a segment's end offset, so that the offsets of later records cannot overflow.
-    private static let offsetMax = Offset(1 << 62)
+    static let offsetMax = Offset(1 << 62)
 
     /// Derives the metadata of a listed segment from its manifest. This method needs no encryption key, and reads no
     /// other object. It fails with `corrupt` if the manifest is invalid or contradicts the listing.

@@ -2,7 +2,7 @@ internal import Bytes
 public import Ports
 internal import Synchronization
 
-/// The methods that verify that the store has the objects of a segment (decision 0371).
+/// The methods that verify that the store has received the bytes of an upload (decision 0371).
 extension RemoteStorageManager {
     /// The size and the CRC-32C of the bytes of an object.
     private struct Digest: Equatable, Sendable {
@@ -65,24 +65,5 @@ extension RemoteStorageManager {
             }
         }
         readExactly(range, of: key, completion: next) { $0 }
-    }
-
-    /// Checks that the manifest of a segment is readable, and that its other objects exist and are not truncated.
-    public func confirmObjects(of segment: RemoteSegment, completion: @escaping Completion<Void>) {
-        readManifest(of: segment) { [self] result in
-            switch result {
-            case .failure(let error): completion(.failure(error))
-            case .success(let manifest):
-                confirm(manifest.logKey, size: manifest.document.logSize) { [self] result in
-                    guard case .success = result else { return completion(result) }
-                    confirm(manifest.indexesKey, size: manifest.document.indexesSize, completion)
-                }
-            }
-        }
-    }
-
-    private func confirm(_ key: String, size: Int64, _ completion: @escaping Completion<Void>) {
-        guard size > 0 else { return completion(.success(())) }
-        readExactly(size - 1..<size, of: key, completion: completion) { _ in }
     }
 }

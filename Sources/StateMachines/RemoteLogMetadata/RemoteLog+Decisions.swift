@@ -113,6 +113,7 @@ extension RemoteLog {
                 // If the metadata topic has lost the record that finished a copy, that copy has the only records.
                 return segment.endOffset < uploadedEnd
                     && !missingOffsets.contains { $0.overlaps(segment.offsets) }
+            case .copyFinished where isReplaced(segment, from: durableStart): return true
             case .copyFinished:
                 // Delete a segment that ends below the log start offset. Also delete a segment that an unclean election
                 // has removed from the log, but only after the segment has expired.
@@ -121,5 +122,17 @@ extension RemoteLog {
                         && !lacksEpochs && matchingEnd(of: segment) == nil
             }
         }
+    }
+
+    /// Returns true if `segment` is damaged, and intact segments have all its records at and above `start`. The leader
+    /// deletes such a segment, so that a rebuilt index does not prefer it to the intact segments.
+    private func isReplaced(_ segment: RemoteSegmentMetadata, from start: Offset) -> Bool {
+        guard list.isDamaged(segment) else { return false }
+        var offset = max(segment.startOffset, start)
+        while offset <= segment.endOffset {
+            guard let part = preferredPart(at: offset) else { return false }
+            offset = part.offsets.upperBound
+        }
+        return true
     }
 }

@@ -50,11 +50,23 @@ public struct RemoteLog: Sendable {
     ///
     /// A withdrawn segment is used only if no other segment matches, because compaction may have changed the records
     /// before the leader uploaded them again. For a local offset, the withdrawn segment must also count as uploaded.
+    /// The same rules apply to a damaged segment.
     public func part(at offset: Offset) -> Part? {
-        longestPart(at: offset) { !list.isWithdrawn($0) }
+        preferredPart(at: offset)
             ?? longestPart(at: offset) {
                 offset < localOffsets.lowerBound || list.countsAsUploaded($0)
             }
+    }
+
+    /// Returns the part that starts at `offset` in a segment that is neither withdrawn nor damaged, or nil.
+    func preferredPart(at offset: Offset) -> Part? {
+        longestPart(at: offset) { !list.isWithdrawn($0) && !list.isDamaged($0) }
+    }
+
+    /// Returns the damaged segments that hold the only copy of retained records that this replica can read.
+    public func damagedSegments() -> [RemoteSegmentMetadata] {
+        guard list.segments.contains(where: list.isDamaged) else { return [] }
+        return parts().map(\.segment).filter(list.isDamaged)
     }
 
     private func longestPart(at offset: Offset, where isUsable: (RemoteSegmentMetadata) -> Bool)
@@ -159,7 +171,7 @@ extension RemoteSegmentList {
         let found = segments(reaching: offset - 1).filter {
             $0.state == .copyFinished && $0.offsets.upperBound >= offset
         }
-        return Array(found.sorted { $0.endOffset < $1.endOffset }.prefix(countMax))
+        return Array(found.sorted { endOrder(of: $0) < endOrder(of: $1) }.prefix(countMax))
     }
 }
 
@@ -174,7 +186,10 @@ extension RemoteLog {
         let finished = list.segments.filter {
             $0.state == .copyFinished && $0.lastEpoch <= leaderEpoch
         }
-        let newest = finished.max { ($0.lastEpoch, $0.endOffset) < ($1.lastEpoch, $1.endOffset) }
+        func order(_ segment: RemoteSegmentMetadata) -> (LeaderEpoch, Offset, Int) {
+            (segment.lastEpoch, segment.endOffset, list.isDamaged(segment) ? 0 : 1)
+        }
+        let newest = finished.max { order($0) < order($1) }
         guard let newest, newest.endOffset >= end, newest.lastEpoch >= ownEpoch else { return nil }
         return newest
     }
@@ -186,7 +201,7 @@ extension RemoteLog {
         let matching = list.finishedSegments(containing: localOffsets.lowerBound - 1).filter {
             matchingEnd(of: $0) == $0.offsets.upperBound
         }
-        return matching.min { $0.endOffset < $1.endOffset }
+        return matching.min { list.endOrder(of: $0) < list.endOrder(of: $1) }
     }
 
     /// The first range of offsets below the local log for which the metadata has neither a segment nor a deletion, or

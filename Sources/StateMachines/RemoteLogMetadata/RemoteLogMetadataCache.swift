@@ -21,6 +21,8 @@ public struct RemoteSegmentList: Sendable {
     private var resumedOffsets: Range<Offset>?
     /// The time at which the grace period of each deleted segment has started.
     private var markTimes: [UUID: Timestamp] = [:]
+    /// The condition of each segment that is not intact. A foreign segment is not among `segments`.
+    private var conditions: [UUID: SegmentCondition] = [:]
 
     public init(topic: Identifier) { self.topic = topic }
 
@@ -50,6 +52,19 @@ public struct RemoteSegmentList: Sendable {
         index(of: id).map { segments[$0].state }
     }
 
+    /// Returns the recorded condition of a segment. A segment without a recorded condition counts as intact.
+    public func condition(of id: UUID) -> SegmentCondition { conditions[id] ?? .intact }
+
+    /// Returns true if a replica has found that an object of `segment` is missing or corrupt (decision 0464).
+    public func isDamaged(_ segment: RemoteSegmentMetadata) -> Bool {
+        conditions[segment.id] != nil
+    }
+
+    /// Returns a key that orders segments by their end offsets, and an intact segment before a damaged segment.
+    func endOrder(of segment: RemoteSegmentMetadata) -> (Offset, Int) {
+        (segment.endOffset, isDamaged(segment) ? 1 : 0)
+    }
+
     /// Returns true if the segment is deleted, and the bucket has its deletion mark.
     public func isMarked(_ segment: RemoteSegmentMetadata) -> Bool { markTimes[segment.id] != nil }
 
@@ -68,12 +83,14 @@ public struct RemoteSegmentList: Sendable {
         withdrawnIDs.contains(segment.id)
     }
 
-    /// Returns true unless `segment` is withdrawn and a leader has uploaded, or may still upload, its records again.
+    /// Returns false if `segment` is damaged, or if it is withdrawn and a leader has uploaded, or may still upload, its
+    /// records again.
     ///
     /// After tiered storage is enabled again, the leader uploads all its local records. The records below that first
     /// upload are either below the log start offset, or stay in their withdrawn segments, because the leader has
     /// deleted its local copies before the withdrawal was committed.
     func countsAsUploaded(_ segment: RemoteSegmentMetadata) -> Bool {
+        guard !isDamaged(segment) else { return false }
         guard isWithdrawn(segment) else { return true }
         guard let resumedOffsets else { return false }
         return segment.startOffset < resumedOffsets.lowerBound
@@ -112,6 +129,7 @@ public struct RemoteSegmentList: Sendable {
             return segments[known].state.allows(.copyStarted)
         }
         segments.insert(segment, at: end)
+        conditions[segment.id] = nil
         spanMax = max(spanMax, segment.offsets.upperBound - segment.startOffset)
         return true
     }
@@ -124,7 +142,9 @@ public struct RemoteSegmentList: Sendable {
             return true
         }
         guard let index = index(of: id), segments[index].state.allows(state) else { return false }
-        if segments[index].state == .copyFinished, state == .deleteStarted {
+        if segments[index].state == .copyFinished, state == .deleteStarted,
+            !hasReplacement(segments[index])
+        {
             deletedEnd = max(deletedEnd, segments[index].offsets.upperBound)
         }
         if state == .copyFinished, !withdrawnIDs.isEmpty, !withdrawnIDs.contains(id) {
@@ -140,6 +160,21 @@ public struct RemoteSegmentList: Sendable {
         return true
     }
 
+    /// Returns true if `segment` is damaged and another segment has its last record. The deletion of such a segment
+    /// does not show that its records have expired.
+    private func hasReplacement(_ segment: RemoteSegmentMetadata) -> Bool {
+        isDamaged(segment) && finishedSegments(containing: segment.endOffset).count > 1
+    }
+
+    /// Records a condition. Only an unknown segment can be foreign, and only a known segment can be damaged.
+    fileprivate mutating func recordCondition(encodedIn bytes: SharedBytes) -> Bool {
+        guard let (id, condition) = SegmentCondition.decode(bytes),
+            (index(of: id) == nil) == (condition == .foreign)
+        else { return false }
+        conditions[id] = condition == .intact ? nil : condition
+        return true
+    }
+
     fileprivate mutating func mark(_ id: UUID, at time: Timestamp) -> Bool {
         guard update(id, to: .deleteStarted, customMetadata: nil) else { return false }
         markTimes[id] = markTimes[id] ?? time
@@ -151,6 +186,7 @@ public struct RemoteSegmentList: Sendable {
     private mutating func remove(at index: Int) {
         withdrawnIDs.remove(segments[index].id)
         markTimes[segments[index].id] = nil
+        conditions[segments[index].id] = nil
         guard index - segments.startIndex < segments.endIndex - index else {
             segments.remove(at: index)
             return
@@ -194,6 +230,8 @@ public struct RemoteLogMetadataCache: Sendable {
         if let start = event.logStart { lists[event.partition, default: empty].record(start) }
         return switch event.change {
         case .added(let segment): lists[event.partition, default: empty].add(segment)
+        case .updated(SegmentCondition.eventID, _, let bytes):
+            lists[event.partition, default: empty].recordCondition(encodedIn: bytes ?? .empty)
         case .updated(let id, let state, let customMetadata):
             lists[event.partition]?.update(id, to: state, customMetadata: customMetadata) ?? false
         case .marked(let id, let time, _): lists[event.partition]?.mark(id, at: time) ?? false

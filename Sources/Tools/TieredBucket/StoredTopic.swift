@@ -16,15 +16,15 @@ package struct StoredTopic {
 
     package let name: Identifier
     package let id: TopicID
-    /// The intact segments in the order of the listing, including the segments that have a deletion mark.
+    /// The usable segments in the order of the listing, including the segments that have a deletion mark.
     package var segments: [Segment] = []
-    /// One sentence for each segment that has a manifest but cannot be read.
+    /// One sentence for each segment that has a manifest but is damaged.
     package var damage: [String] = []
     /// The keys of the objects that belong to a segment without a manifest. An interrupted upload leaves such objects.
     var unfinishedKeys: [String] = []
     /// The segments to which `unfinishedKeys` belong.
     var unfinished: [RemoteSegmentName] = []
-    /// One sentence for each segment that has a deletion mark and a manifest, but cannot be read.
+    /// One sentence for each segment that has a deletion mark and a manifest, but is damaged.
     package var damageOfDeletedSegments: [String] = []
 
     /// True if segments without a manifest hold offsets that no intact segment holds, other than one interrupted upload
@@ -86,6 +86,14 @@ package struct StoredTopic {
         }
     }
 
+    fileprivate mutating func add(_ error: RemoteStorageError, of segment: ListedSegment) {
+        if segment.isDeleted {
+            damageOfDeletedSegments.append(error.description)
+        } else {
+            damage.append(error.description)
+        }
+    }
+
     /// The lines that report the objects which are not part of an intact segment.
     package var findings: [String] {
         damage.map { "\(label): \($0)" }
@@ -126,15 +134,14 @@ extension Bucket {
                     topics.removeValue(forKey: key)
                     ?? StoredTopic(name: Identifier(name.topic), id: TopicID(name.topicID))
                 switch outcomes[name] {
-                case .success(let metadata)?:
-                    topic.segments.append(.init(listed: segment, metadata: metadata))
+                case .success(let described)?:
+                    topic.segments.append(.init(listed: segment, metadata: described.metadata))
+                    if let damage = described.damage { topic.add(damage, of: segment) }
                 case .failure(let error)? where !error.isDamage:
                     throw .failed("The bucket cannot be read: \(error.description)")
-                case .failure(let error)? where segment.isDeleted:
-                    topic.damageOfDeletedSegments.append(error.description)
                 // The objects of a deleted segment are removed one at a time, starting with the manifest.
                 case nil where segment.isDeleted: break
-                case .failure(let error)?: topic.damage.append(error.description)
+                case .failure(let error)?: topic.add(error, of: segment)
                 case nil:
                     topic.unfinished.append(name)
                     topic.unfinishedKeys += RemoteObjectKind.allCases
@@ -146,7 +153,7 @@ extension Bucket {
         return topics.sorted { $0.key < $1.key }.map(\.value)
     }
 
-    private typealias Outcome = Result<RemoteSegmentMetadata, RemoteStorageError>
+    private typealias Outcome = Result<DescribedSegment, RemoteStorageError>
 
     private func readMetadata(of segments: [ListedSegment]) async -> [RemoteSegmentName: Outcome] {
         await withTaskGroup(of: (RemoteSegmentName, Outcome).self) { group in
@@ -164,7 +171,7 @@ extension Bucket {
 
     private func readMetadata(of segment: ListedSegment) async -> Outcome {
         do {
-            return .success(try await perform { $0.readMetadata(of: segment, completion: $1) })
+            return .success(try await perform { $0.describe(segment, completion: $1) })
         } catch {
             return .failure(error)
         }

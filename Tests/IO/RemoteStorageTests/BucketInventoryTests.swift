@@ -43,8 +43,9 @@ import Testing
     func `a segment with a missing or truncated object is neither indexed nor confirmed`(
         kind: RemoteObjectKind
     ) throws {
-        let fixture = try Fixture(.both)
-        fixture.storeRecordedObjects()
+        let fixture = try Fixture(.both, hasValidIndexes: true)
+        try fixture.upload()
+        let segment = try metadata(in: fixture)
         let (manager, content) = (
             try fixture.manager.get(), try #require(fixture.store[fixture.key(kind)])
         )
@@ -52,13 +53,55 @@ import Testing
             fixture.store[fixture.key(kind)] = stored
             let confirmation = failure {
                 try fixture.wait {
-                    manager.confirmObjects(of: RemoteSegment(name: Fixture.name), completion: $0)
+                    manager.verify(segment, at: RemoteSegment(name: Fixture.name), completion: $0)
                 }
             }
             let isIntact = stored == content
             #expect(
                 (confirmation == nil) == isIntact
                     && (failure { try metadata(in: fixture) } == nil) == isIntact)
+        }
+    }
+
+    @Test(arguments: Fixture.Variant.allCases)
+    func `a verification detects a flipped bit anywhere in the records of a segment`(
+        variant: Fixture.Variant
+    ) throws {
+        let fixture = try Fixture(variant, hasValidIndexes: true)
+        try fixture.upload()
+        let (segment, manager) = (try metadata(in: fixture), try fixture.manager.get())
+        let intact = try #require(fixture.store[fixture.key(.log)]).array
+        func verify(_ stored: [UInt8]) -> String? {
+            fixture.store[fixture.key(.log)] = SharedBytes(stored)
+            return failure {
+                try fixture.wait {
+                    manager.verify(segment, at: RemoteSegment(name: Fixture.name), completion: $0)
+                }
+            }
+        }
+        #expect(verify(intact) == nil)
+        let undetected = stride(from: 0, to: intact.count, by: 23).filter { position in
+            var damaged = intact
+            damaged[position] ^= 1
+            return verify(damaged) != "corrupt"
+        }
+        #expect(undetected.isEmpty)
+    }
+
+    @Test(arguments: Fixture.Variant.allCases)
+    func `the last batch corrects a wrong end offset in the last manifest`(variant: Fixture.Variant)
+        throws
+    {
+        let fixture = try Fixture(variant, hasValidIndexes: true)
+        try fixture.upload()
+        let (key, manager) = (fixture.key(.manifest), try fixture.manager.get())
+        let intact = try #require(fixture.store[key]?.utf8)
+        for stated in [110, 111, 112, 911] {
+            fixture.store[key] = SharedBytes(utf8: intact.replacing(":111,", with: ":\(stated),"))
+            let listed = try #require(try inventory(of: fixture).segments.first)
+            let described = try fixture.wait { manager.describe(listed, completion: $0) }
+            #expect(described.metadata.endOffset == 111)
+            #expect((described.damage == nil) == (stated == 111))
         }
     }
 

@@ -2,6 +2,7 @@ import Bytes
 import Compression
 import Model
 import Ports
+import ProducerState
 import Records
 import RemoteStorage
 import SimulatedIO
@@ -44,7 +45,9 @@ final class RemoteStorageFixture {
     private let variant: Variant
     private(set) lazy var manager = Result { try makeManager() }
 
-    init(_ variant: Variant) throws {
+    /// - Parameter hasValidIndexes: Whether a broker could decode the indexes. The recorded objects have arbitrary
+    ///   bytes in their indexes.
+    init(_ variant: Variant, hasValidIndexes: Bool = false) throws {
         self.variant = variant
         store = SimulatedObjectStore(time: time, seed: 2)
         log = try Self.makeLog(compression: .none)
@@ -53,6 +56,10 @@ final class RemoteStorageFixture {
             .leaderEpoch: SharedBytes(utf8: "0\n2\n0 100\n2 106\n"),
         ]
         if variant.isCompressed { indexes[.transaction] = [4, 5] }
+        if hasValidIndexes {
+            (indexes[.offset], indexes[.transaction]) = (.empty, nil)
+            indexes[.producerSnapshot] = ProducerStateTable(expiration: .zero).snapshot()
+        }
         self.indexes = indexes
         try files.createDirectory("/keys", withParents: true)
         for (name, pem) in Self.recorded where name.hasPrefix("keys/") {

@@ -96,6 +96,9 @@ class Ownership(BucketTestCase):
         self.cluster.tool("topics", "--delete", "--topic", "purged")
         eventually(lambda: self.cluster.offset("orders", EARLIEST) > 0, "the retention in the copy")
         self.assert_doctor_reports("remote-delete", "may be a copy of another cluster")
+        status = self.cluster.tool("status", check=False)
+        self.assertNotEqual(status.returncode, 0)
+        self.assertRegex(status.stdout, "(?s)may be a copy of another cluster.*martlet tiered-storage take-over")
         # The periodic tasks have run again when the segments of another topic are uploaded.
         self.cluster.create_tiered_topic("probe", 60)
         self.assertEqual({path: time for path, time in self.contents().items() if "/probe-" not in str(path)}, before)
@@ -178,14 +181,25 @@ class Deletions(BucketTestCase):
             os.rename(self.bucket + ".away", self.bucket)
         self.wait_for_marks("orders", 1)
 
-    def test_a_segment_whose_object_has_disappeared_is_uploaded_again_before_its_local_copy_is_deleted(self):
+    def test_damaged_remote_segments_are_replaced_before_their_local_copies_are_deleted(self):
         self.cluster.create_topic("orders", **{**TIERED_TOPIC, "local_retention_bytes": -2})
         self.cluster.fill("orders", range(100))
         eventually(lambda: self.cluster.remote_log("orders")["remoteSegments"] == 3, "the uploads")
-        os.remove(objects_in(self.bucket, "orders", "log")[1])
+        _, missing, corrupt = map(pathlib.Path, objects_in(self.bucket, "orders", "log"))
+        missing.unlink()
+        content = bytearray(corrupt.read_bytes())
+        content[100_000] ^= 1
+        corrupt.write_bytes(content)
         self.cluster.alter_topic("orders", "local.retention.bytes=1")
         self.cluster.wait_until_tiered("orders")
         self.assert_reads("orders", range(100))
+        self.wait_for_marks("orders", 2)
+        self.cluster.bucket_tool("verify", "--topic", "orders")
+
+        self.node.terminate(TIMEOUT)
+        self.cluster = self.new_cluster(port_base=PORT_BASE + 10).start(TIMEOUT)
+        self.command("attach", "--read-only")
+        self.assert_reads("orders", range(78))
 
 
 class Rebuilding(BucketTestCase):
@@ -264,6 +278,37 @@ class Rebuilding(BucketTestCase):
             output = self.command("attach", "--as-owner", status=1)
             self.assertRegex(output, f"(?s){re.escape(path.stem)}.*has damaged or missing segments")
             path.write_bytes(intact)
+
+        last.write_bytes(re.sub(rb'("endOffset": ?)51', rb"\g<1>50", last.read_bytes()))
+        self.assertIn("last batch of the segment ends at offset 51", self.command("attach", "--read-only", status=1))
+        self.command("attach", "--read-only", "--accept-loss")
+        self.cluster.fill("orders", range(52, 54))
+        self.assert_reads("orders", range(54))
+
+    def test_the_segments_of_a_former_owner_never_replace_the_records_of_the_new_owner(self):
+        self.cluster.create_tiered_topic("orders", 30)
+        self.node.terminate(TIMEOUT)
+        # Both clusters continue at offset 26 with the same leader epoch.
+        first = self.cluster = self.new_cluster(port_base=PORT_BASE + 10).start(TIMEOUT)
+        self.command("attach", "--read-only")
+        first.fill("orders", range(26, 30))
+        second = self.cluster = self.new_cluster(port_base=PORT_BASE + 20).start(TIMEOUT)
+        self.command("attach", "--as-owner")
+        second.fill("orders", range(1_000, 1_010))
+        second.alter_topic("orders", "local.retention.ms=1")
+        eventually(lambda: local_segments(second.nodes[1], "orders") == [36], "the upload")
+        second.fill("orders", range(1_010, 1_012))
+
+        self.cluster = first
+        self.assertRegex(self.command("take-over"), "ignores .* of another cluster with the offsets 26 to")
+        first.kill_and_restart(TIMEOUT)
+        self.assert_reads("orders", range(30))
+        first.alter_topic("orders", "local.retention.ms=1")
+        eventually(lambda: local_segments(first.nodes[1], "orders") == [30], "the upload")
+        for cluster in first, second:
+            cluster.kill_and_restart(TIMEOUT)
+        self.assert_reads("orders", range(30))
+        self.assertEqual(list(read_numbers(second.client, "orders").values())[26:], list(range(1_000, 1_012)))
 
 
 class ThreeNewBrokers(BucketTestCase):

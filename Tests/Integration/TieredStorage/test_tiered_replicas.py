@@ -283,7 +283,7 @@ class LostLocalData(TieredTestCase):
         page = ConsoleClient(self.cluster.http_port(1)).wait("topic", bool, name="orders")
         self.assertEqual(page["partitions"][0]["remoteLog"]["errors"][0]["cause"], "topic-not-tiered")
         verification = self.cluster.bucket_tool("verify", "--topic", "orders").stdout
-        self.assertIn("The bucket has the remote segments of all 1 tiered partitions.", verification)
+        self.assertIn("The bucket has the remote segments of 1 tiered partition.", verification)
         self.assert_reads("orders", range(100))
         self.cluster.alter_topic("orders", "remote.log.delete.on.disable=true")
         eventually(lambda: not objects_in(self.bucket, "orders"), "the deletion of all objects")

@@ -79,7 +79,7 @@ struct RemoteReadCacheTests {
         var sizes: [[Int]] = []
         for first in [0, 24, 48] {
             download(first..<first + 24, at: start)
-            let windows = [8 * block, 1 << 30].map {
+            let windows = [10 * block, 1 << 30].map {
                 max(cache.readAheadBytes(after: $0, now: start), 0)
             }
             sizes.append(windows + [cache.downloadBytes(now: start)])

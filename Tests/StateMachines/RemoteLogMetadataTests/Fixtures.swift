@@ -51,6 +51,15 @@ struct Bucket {
         if let event = try RemoteLogEvent(decoding: value) { cache.apply(event) }
     }
 
+    /// Records the condition of a segment by way of an encoded record.
+    mutating func record(_ condition: SegmentCondition, of id: UUID) throws {
+        let value = try RemoteLogEvent(
+            condition.change(of: id), topic: "orders", partition: Self.key
+        )
+        .encoded(by: BrokerID(1), at: Timestamp(0))
+        if let event = try RemoteLogEvent(decoding: value) { cache.apply(event) }
+    }
+
     /// Returns the view of a replica whose log begins at `start` and has `local` on its disk.
     func log(start: Int64 = 0, local: Range<Int64>, epochs: KeyValuePairs<Int32, Int64> = [0: 0])
         -> RemoteLog

@@ -10,6 +10,8 @@ extension ReplicaManager {
     ) -> [(Int, FetchPartitionResult)] {
         context.metrics.fetchPartitionsRead.add(Int64(parts.count))
         resetCopyAllowance()
+        remoteLogs?.beginFetch()
+        defer { remoteLogs?.endFetch() }
         var remainingBytes = limit
         var isEmpty = true
         var results: [(Int, FetchPartitionResult)] = []

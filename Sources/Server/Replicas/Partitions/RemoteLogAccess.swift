@@ -12,6 +12,10 @@ package protocol RemoteLogAccess: AnyObject {
     /// or belong to a copy of the cluster, and a replica must not discard remote records because of these configs
     /// (decision 0370).
     var ownsBucket: Bool { get }
+    /// Called before the reads of one fetch. These reads share one limit for their downloads (decision 0465).
+    func beginFetch()
+    /// Called after the reads of one fetch. Starts their downloads.
+    func endFetch()
     /// Reads batches from `request.offsets`, which must begin below the local log. If the result is `pending`, the
     /// implementation calls `Partition.remoteReadFinished` when the read should be repeated.
     func read(_ request: RemoteReadRequest, from partition: Partition) -> RemoteReadResult

@@ -148,6 +148,9 @@ final class RemoteReadCache: Sendable {
     /// exceeds the memory limit. A single reader can therefore always make progress.
     private static let entriesMin = 8
 
+    /// The number of bytes that a consumer must have received for each byte that is downloaded ahead of it.
+    static let deliveredBytesPerUnreadByte = 5
+
     let bytesMax: Int
     /// The preferred size in bytes of a block, which is the largest download for a waiting reader.
     let blockBytes: Int
@@ -178,18 +181,17 @@ final class RemoteReadCache: Sendable {
         blockBytes >> (unreadBytes(now: now) / (bytesMax / 4))
     }
 
-    /// Returns the size in bytes of the download that a new reader may start. All new readers share two blocks, so a
-    /// single reader gets a full response at once, and a fetch of many partitions starts with the smallest downloads.
-    func initialDownloadBytes(now: Instant) -> Int {
-        min(blockBytes / 2, 2 * blockBytes - unreadBytes(now: now))
-    }
+    /// The number of bytes that a fetch may download before it has delivered any records.
+    var initialDownloadBytes: Int { max(blockBytes / 8, downloadBytesMin) }
 
     /// Returns the number of bytes to download ahead of a reader that has read `sequentialBytes` without a seek.
     ///
-    /// The result is at most a quarter of `sequentialBytes`, which limits the waste if the reader stops. The unread
+    /// The result is at most a fifth of `sequentialBytes`, which limits the waste if the reader stops. The unread
     /// records of all readers lower the result, so concurrent readers converge to equal shares of half the cache.
     func readAheadBytes(after sequentialBytes: Int, now: Instant) -> Int {
-        min(sequentialBytes / 4, bytesMax / 2 - unreadBytes(now: now), bytesMax / 4, 64 << 20)
+        min(
+            sequentialBytes / Self.deliveredBytesPerUnreadByte,
+            bytesMax / 2 - unreadBytes(now: now), bytesMax / 4, 64 << 20)
     }
 
     /// Returns true if a reader may start to download `size` bytes of compressed or encrypted chunks (decision 0412).
@@ -235,6 +237,22 @@ final class RemoteReadCache: Sendable {
     /// Returns true if the entry has been downloaded successfully, or if its download is in progress.
     func contains(_ key: Key) -> Bool {
         state.withLock { $0.entries[key]?.hasFailed == false }
+    }
+
+    /// Returns the first of `ranges` that is downloaded or being downloaded. If there is no such range, returns the
+    /// first range whose failure readers still receive, or nil.
+    func firstEntry(among ranges: [Range<Int>], of segment: UUID, now: Instant) -> Range<Int>? {
+        state.withLock { state in
+            var failed: Range<Int>?
+            for range in ranges {
+                guard let entry = state.entries[Key(segment: segment, part: .records(range))] else {
+                    continue
+                }
+                guard entry.hasFailed else { return range }
+                if entry.protectedUntil > now { failed = failed ?? range }
+            }
+            return failed
+        }
     }
 
     /// Looks up an entry. If the entry is missing, this method tries to reserve `size` bytes for its download.

@@ -24,7 +24,11 @@ package final class RemoteLogManager: RemoteLogAccess {
     let copies = OperationQueue()
     let deletions = OperationQueue()
     let followerStarts = OperationQueue()
+    let verifications = OperationQueue()
+    /// The time at which a verification of this shard has last started, or has last received data from the store.
+    var verificationProgressTime = Instant.zero
     private(set) var partitions: [PartitionKey: TieredPartition] = [:]
+    var finishedReads: [TopicID: FinishedReads] = [:]
     private var topicMetrics: [Identifier: TieredTopicMetrics] = [:]
     /// The cleaner of deleted topics. The value is nil on all shards except the first shard.
     private var cleaner: DeletedTopicCleaner?
@@ -32,6 +36,10 @@ package final class RemoteLogManager: RemoteLogAccess {
     private var renewer: OwnerTokenRenewer?
     private let deletedTopicSizes: DeletedTopicSizes
     private var iterationBytes = 0
+    /// True between `beginFetch` and `endFetch`.
+    private var isInFetch = false
+    /// The downloads of the current fetch, or nil until that fetch has a remote read.
+    private var fetchDownloads: FetchDownloads?
     private var hasStarted = false
 
     package init(_ replicaManager: ReplicaManager, service: RemoteLogService) {
@@ -61,6 +69,7 @@ package final class RemoteLogManager: RemoteLogAccess {
         let (settings, shardCount) = (context.brokerSettings, context.node.world.dataLoops.count)
         copies.limit = max(
             settings.int("remote.log.manager.copier.thread.pool.size") / shardCount, 1)
+        verifications.limit = max(copies.limit / 2, 1)
         deletions.limit = max(
             settings.int("remote.log.manager.expiration.thread.pool.size") / shardCount, 1)
         if context.image.topicID(named: RemoteLogMetadataTopic.name) != nil {
@@ -68,6 +77,7 @@ package final class RemoteLogManager: RemoteLogAccess {
             renewer?.run()
         }
         partitions = partitions.filter { $0.value.isCurrent }
+        finishedReads = finishedReads.filter { $0.value.bytes(at: context.loop.now) > 0 }
         let relevant = replicaManager.partitions.values.filter {
             $0.isWaitingToLead
                 || $0.role != .idle
@@ -137,14 +147,28 @@ package final class RemoteLogManager: RemoteLogAccess {
         iterationBytes += bytes
     }
 
+    func makeDownloads() -> FetchDownloads {
+        FetchDownloads(initialBudget: service.readCache.initialDownloadBytes)
+    }
+
     // MARK: Requests of the replicas
 
     package var ownsBucket: Bool {
         service.ownership.owner != nil && !context.isBucketReadOnly
     }
 
+    package func beginFetch() { isInFetch = true }
+
+    package func endFetch() {
+        isInFetch = false
+        fetchDownloads.take()?.start()
+    }
+
     package func read(_ request: RemoteReadRequest, from partition: Partition) -> RemoteReadResult {
-        tiered(partition).read(request)
+        let downloads = fetchDownloads ?? makeDownloads()
+        if isInFetch { fetchDownloads = downloads }
+        defer { if !isInFetch { downloads.start() } }
+        return tiered(partition).read(request, requesting: downloads)
     }
 
     package func isReadPending(in partition: Partition) -> Bool {

@@ -316,7 +316,8 @@ extension TieredPartition {
         let denial = context.isBucketReadOnly ? nil : service.ownership.denial?.failure
         let uploadFailure = copying.failure ?? confirming.failure ?? denial
         status.copyFailure = metadataLoss ?? loading.failure ?? uploadFailure
-        status.readFailure = readFailure
+        status.readFailure =
+            readFailure?.damage == nil ? recordedDamage(in: remote) ?? readFailure : readFailure
         var unconfirmed = context.isBucketReadOnly ? nil : service.ownership.unconfirmedFailure
         unconfirmed?.time = context.loop.wallTime
         status.deleteFailure = deleting.failure ?? recordingLogStart.failure ?? unconfirmed

@@ -4,14 +4,13 @@ internal import LogStorage
 internal import Model
 internal import Ports
 internal import RemoteLogMetadata
-internal import RemoteStorage
 internal import Replicas
 internal import ServerCore
 
-/// The deletion of local segments that are uploaded. A replica first checks that the bucket still has their objects
-/// (decision 0371).
+/// The deletion of local segments that are uploaded. A replica first downloads and verifies their remote copies
+/// (decision 0464).
 extension TieredPartition {
-    /// The time for which a replica on a full disk waits for the store to confirm that the objects exist.
+    /// The time for which a replica on a full disk waits for a response of the store.
     private static let fullDiskTimeout = Duration.seconds(2)
     /// On a disk that is low on space, each pass tries to free the size of the local log divided by this number.
     private static let lowSpaceDivisor: Int64 = 4
@@ -95,40 +94,31 @@ extension TieredPartition {
     private var isStoreUnreachable: Bool {
         guard let failure = confirming.failure else {
             return confirming.isRunning
-                && context.loop.now - confirmationTime > Self.fullDiskTimeout
+                && context.loop.now - manager.verificationProgressTime > Self.fullDiskTimeout
         }
         guard case .store(let kind) = failure.cause else { return false }
         return kind == .unavailable || kind == .tooManyRequests
     }
 
-    /// Checks the objects of the remote segments that cover `offset..<end`. After each successful check, deletes the
-    /// local segments that the checked remote segment covers.
+    /// Verifies the remote segments that cover `offset..<end`. After each successful verification, deletes the local
+    /// segments that the verified remote segment covers.
+    ///
+    /// A damaged segment no longer counts as uploaded, so the leader uploads its local records again.
     private func confirmObjects(from offset: Offset, below end: Offset) {
         guard offset < end, isCurrent, let part = remoteLog().part(at: offset) else {
             return finish(\.confirming, "confirmUpload", nil) {}
         }
-        confirmationTime = context.loop.now
-        let resume = context.callback { [self] (result: Result<Void, RemoteStorageError>) in
-            guard case .failure(let error) = result else {
-                deleteLocalSegments(below: part.offsets.upperBound)
-                return confirmObjects(from: part.offsets.upperBound, below: end)
-            }
-            let failed = { [self] (_: RemoteLogFailure?) in
-                finish(\.confirming, "confirmUpload", RemoteLogFailure(error)) { [self] in
+        verify(part.segment) { [self] isIntact, failure in
+            guard isIntact else {
+                return finish(\.confirming, "confirmUpload", failure) { [self] in
                     applyLocalRetention()
                 }
             }
-            // Retention may have deleted the segment during the check.
-            guard error.isDamage, mayLead,
-                remoteLog().list.state(of: part.segment.id) == .copyFinished
-            else { return failed(nil) }
-            // The uploaded segment is damaged. Withdraw the remote segments, so that the leader uploads all its local
-            // records again.
-            enqueue(in: manager.copies, completion: failed) { [self] end in
-                service.metadata.append([.withdrawal], of: name, in: context, then: end)
-            }
+            // The store is available again, so a full disk must wait for the following verifications.
+            confirming.failure = nil
+            deleteLocalSegments(below: part.offsets.upperBound)
+            confirmObjects(from: part.offsets.upperBound, below: end)
         }
-        service.storage.confirmObjects(of: name.objects(of: part.segment), completion: resume)
     }
 
     /// Deletes the local segments that end at or below `offset` and are still due.

@@ -40,7 +40,7 @@ struct ScannedAborts {
 
 /// The methods that read records from tiered storage.
 ///
-/// A read never waits, and uses only cached data. If data is missing from the cache, the read starts a download and
+/// A read never waits, and uses only cached data. If data is missing from the cache, the read requests a download and
 /// returns `pending`. When the download has finished, the reader is woken and repeats the read. One fetch request can
 /// therefore wait for the downloads of many partitions at the same time.
 extension TieredPartition {
@@ -52,15 +52,21 @@ extension TieredPartition {
     /// The maximum number of segments that read-ahead covers.
     private static let readAheadSegmentsMax = 16
 
-    func read(_ request: RemoteReadRequest) -> RemoteReadResult {
-        let start = request.offsets.lowerBound
+    /// Reads cached records, and adds the downloads that the reader needs next to `downloads`.
+    func read(_ request: RemoteReadRequest, requesting downloads: FetchDownloads)
+        -> RemoteReadResult
+    {
+        var end = request.offsets.lowerBound
+        defer { addReader(at: end, to: downloads) }
         guard request.maxBytes > 0 || request.minOneBatch else {
-            return .records(RemoteRecords(end: start))
+            return .records(RemoteRecords(end: end))
         }
         do throws(ReadInterruption) {
             let time = context.throttle(0, by: service.fetchQuota, rate: Self.quotaSetting)
             guard time <= context.loop.now else { throw .throttled(until: time) }
-            let records = try records(for: request)
+            let records = try records(for: request, requesting: downloads)
+            end = records.end
+            if !records.pieces.isEmpty { downloads.isProgressing = true }
             _ = context.throttle(
                 records.byteCount, by: service.fetchQuota, rate: Self.quotaSetting)
             metrics.count(MetricCatalog.remoteFetchRequests)
@@ -68,18 +74,38 @@ extension TieredPartition {
             readFailure = nil
             return .records(records)
         } catch {
-            return wait(after: error) ? .pending : .failed
+            guard wait(after: error) else { return .failed }
+            if case .notCached = error { return .pending }
+            downloads.isProgressing = true
+            return .pending
         }
+    }
+
+    /// Adds the reader that requests `offset` next to the budget of its fetch.
+    private func addReader(at offset: Offset, to downloads: FetchDownloads) {
+        let (topic, now) = (name.key.topicID, context.loop.now)
+        if let cursor = knownCursor(for: offset) {
+            if partition.isOnlyRemote(offset) {
+                downloads.addReader(at: cursor)
+            } else {
+                manager.finishedReads[topic, default: FinishedReads()].add(
+                    cursor.sequentialBytes, upTo: service.readCache.bytesMax / 4, at: now)
+            }
+        }
+        downloads.finishedBytes = max(
+            downloads.finishedBytes, manager.finishedReads[topic]?.bytes(at: now) ?? 0)
     }
 
     /// Handles an interrupted read. If the read can continue later, this method arranges for the readers to be woken
     /// and returns true. If the read has failed, this method reports the failure and returns false.
     func wait(after interruption: ReadInterruption) -> Bool {
         switch interruption {
-        case .failed(let failure):
+        case .failed(let failure, let segment):
             metrics.count(MetricCatalog.remoteFetchRequests)
             metrics.count(MetricCatalog.remoteFetchErrors)
             readFailure = report(failure, "read")
+            unreadableSegment = failure.damage == nil ? nil : segment
+            verifySuspectSegments()
             return false
         case .throttled(let time) where time < wakeTime:
             wakeTime = time
@@ -87,7 +113,7 @@ extension TieredPartition {
                 wakeTime = .distantFuture
                 wakeReaders()
             }
-        case .throttled, .downloading: break
+        case .throttled, .downloading, .notCached: break
         }
         isReadPending = true
         return true
@@ -122,13 +148,40 @@ extension TieredPartition {
         CachedSegment(segment, of: name, service: service, loop: context.loop, waiter: waiter)
     }
 
-    /// Returns batches from one segment. The result is empty only if the first batch exceeds a limit of the request.
+    /// Returns batches from one segment for a reader that is not part of a fetch, and starts the downloads that the
+    /// reader needs next.
     func records(for request: RemoteReadRequest) throws(ReadInterruption) -> RemoteRecords {
+        let downloads = manager.makeDownloads()
+        defer { downloads.start() }
+        return try records(for: request, requesting: downloads)
+    }
+
+    /// Returns batches from one segment. The result is empty only if the first batch exceeds a limit of the request.
+    private func records(for request: RemoteReadRequest, requesting downloads: FetchDownloads)
+        throws(ReadInterruption) -> RemoteRecords
+    {
         let remote = remoteLog()
         var offset = request.offsets.lowerBound
         while offset < remote.localOffsets.lowerBound {
             let part = try part(at: offset, in: remote)
-            if let records = try records(of: part, in: remote, for: request) { return records }
+            var segment = cached(part.segment)
+            segment.hasWaited = request.hasWaited
+            do throws(ReadInterruption) {
+                if let records = try records(of: part, from: &segment, in: remote, for: request) {
+                    if !records.pieces.isEmpty {
+                        downloads.readAheads.append { [self] credit in
+                            readAhead(in: part, from: records.end, remote, credit: credit)
+                        }
+                    }
+                    return records
+                }
+            } catch {
+                if case .notCached(let positions, let missingFrom) = error {
+                    downloads.misses.append(
+                        miss(of: positions, from: missingFrom, in: segment, at: offset))
+                }
+                throw error
+            }
             // The segment has no batch at or above `offset`, because compaction removed these offsets before the topic
             // became tiered. Continue with the next segment.
             offset = part.offsets.upperBound
@@ -145,20 +198,39 @@ extension TieredPartition {
         }
     }
 
+    /// Returns the request for the records at `positions`, which the reader at `offset` needs. The cache has the bytes
+    /// from the reader's position up to `missingFrom`.
+    private func miss(
+        of positions: Range<Int>, from missingFrom: Int, in segment: CachedSegment,
+        at offset: Offset
+    ) -> FetchDownloads.Miss {
+        // The cache has evicted any other bytes that were downloaded for this reader.
+        let cachedBytes = max(missingFrom - (cursors[offset]?.position ?? missingFrom), 0)
+        cursors[offset]?.unreadBytes = cachedBytes
+        return FetchDownloads.Miss(isStarted: cachedBytes > 0) { [self] preferredBytes in
+            var segment = segment
+            do throws(ReadInterruption) {
+                try segment.download(positions, preferredBytes: preferredBytes)
+            } catch {
+                // A failure stays in the cache, so the reader receives it when it repeats the read.
+                if !wait(after: error) { _ = wait(after: .throttled(until: context.loop.now)) }
+            }
+            cursors[offset]?.unreadBytes += segment.requestedBytes
+            return segment.requestedBytes
+        }
+    }
+
     /// Returns the batches of `part` that fit the request, or nil if the part contains no batch.
     private func records(
-        of part: RemoteLog.Part, in remote: RemoteLog, for request: RemoteReadRequest
-    )
-        throws(ReadInterruption) -> RemoteRecords?
-    {
+        of part: RemoteLog.Part, from segment: inout CachedSegment, in remote: RemoteLog,
+        for request: RemoteReadRequest
+    ) throws(ReadInterruption) -> RemoteRecords? {
         let offset = part.offsets.lowerBound
-        var segment = cached(part.segment)
-        segment.hasWaited = request.hasWaited
         var cursor = try seek(to: offset, in: &segment)
         guard cursor.position < segment.size, cursor.nextOffset < part.offsets.upperBound else {
             return nil
         }
-        let start = cursor.position
+        let first = cursor
         let batches = try batches(
             of: &segment, at: &cursor,
             below: min(part.offsets.upperBound, request.offsets.upperBound),
@@ -168,13 +240,25 @@ extension TieredPartition {
         if request.isReadCommitted, batches.contains(where: \.isTransactional) {
             records.abortedTransactions = try abortedTransactions(in: offset..<records.end, remote)
         }
-        records.pieces = segment.slices(at: start..<cursor.position)
-        try segment.release(start..<cursor.position)
-        readAhead(in: part, from: cursor, remote)
-        cursor.sequentialBytes += cursor.position - start
+        records.pieces = segment.slices(at: first.position..<cursor.position)
+        try segment.release(first.position..<cursor.position)
+        latestRead = (offset..<records.end, first)
         cursors[offset] = nil
         remember(cursor, for: records.end)
         return records
+    }
+
+    /// Returns the cursor of the reader that requests `offset`, or nil if the reader is new or has moved.
+    ///
+    /// A response that exceeds its size limit loses some batches. The reader then continues within the latest read.
+    private func knownCursor(for offset: Offset) -> SegmentCursor? {
+        if let known = cursors[offset] { return known }
+        guard let latestRead, latestRead.offsets.contains(offset),
+            let end = cursors[latestRead.offsets.upperBound]
+        else { return nil }
+        var cursor = latestRead.start
+        cursor.unreadBytes = end.unreadBytes + max(end.sequentialBytes - cursor.sequentialBytes, 0)
+        return cursor
     }
 
     /// Returns a cursor at the first batch that ends at or above `offset`, or at the end of the segment.
@@ -182,11 +266,13 @@ extension TieredPartition {
         -> SegmentCursor
     {
         var cursor: SegmentCursor
-        if let known = cursors[offset], known.segment == segment.metadata.id {
+        let known = knownCursor(for: offset)
+        if let known, known.segment == segment.metadata.id {
             cursor = known
         } else {
             cursor = try segment.cursor(before: offset)
-            cursor.sequentialBytes = cursors[offset]?.sequentialBytes ?? 0
+            cursor.sequentialBytes = known?.sequentialBytes ?? 0
+            cursor.unreadBytes = known?.unreadBytes ?? 0
         }
         // Save the cursor, so that an interrupted seek continues where it stopped.
         defer { remember(cursor, for: offset) }
@@ -197,7 +283,6 @@ extension TieredPartition {
             else { return cursor }
             manager.chargeRead(batch.sizeInBytes)
             cursor.advance(past: batch)
-            cursor.sequentialBytes += batch.sizeInBytes
         }
     }
 
@@ -231,26 +316,31 @@ extension TieredPartition {
         return batches
     }
 
+    /// Starts at most `credit` bytes of downloads for the reader that requests `offset` next, and returns their size.
     private func readAhead(
-        in first: RemoteLog.Part, from cursor: SegmentCursor, _ remote: RemoteLog
-    ) {
+        in first: RemoteLog.Part, from offset: Offset, _ remote: RemoteLog, credit: Int
+    ) -> Int {
+        guard let cursor = cursors[offset], cursor.segment == first.segment.id else { return 0 }
         let window = service.readCache.readAheadBytes(
             after: cursor.sequentialBytes, now: context.loop.now)
-        guard window > 0 else { return }
         var (part, position, remainingBytes) = (first, cursor.position, window)
-        for _ in 0..<Self.readAheadSegmentsMax {
-            // With two downloads in the window, the reader uses the first while the second is in flight.
+        var remainingCredit = credit
+        for _ in 0..<Self.readAheadSegmentsMax where window > 0 {
+            // A download is smaller than the window, so the reader has cached records while the download is in flight.
             guard
                 cached(part.segment).readAhead(
-                    from: position, count: remainingBytes, sizeLimit: window / 2)
-            else { return }
+                    from: position, count: remainingBytes, sizeLimit: window / 3 * 2,
+                    credit: &remainingCredit)
+            else { break }
             remainingBytes -= Int(part.segment.size) - position
             let end = part.offsets.upperBound
             guard remainingBytes > 0, end < remote.localOffsets.lowerBound,
                 let next = remote.part(at: end)
-            else { return }
+            else { break }
             (part, position) = (next, 0)
         }
+        cursors[offset]?.unreadBytes += credit - remainingCredit
+        return credit - remainingCredit
     }
 
     /// Returns the aborted transactions that overlap `offsets`. An interrupted search continues where it stopped,

@@ -112,12 +112,9 @@ extension TieredPartition {
             context: context, completion: completion)
         let (number, boundary) = (name.key.partition, restoreBoundary)
         let localStart = log.logEndOffset > .zero ? log.logStartOffset : nil
-        // A read-only cluster uploads nothing. A segment that overlaps the records of the local log was therefore
-        // uploaded by another cluster, even if the leader epochs are equal.
-        let ownRecordsStart = context.isBucketReadOnly && log.size > 0 ? localStart : nil
-        discovery.isExcluded = { segment in
-            ownRecordsStart.map { segment.endOffset >= $0 } == true
-                || boundary?.excludes(segment, of: number, localStart: localStart) == true
+        discovery.localRecordsStart = log.size > 0 ? localStart : nil
+        discovery.isExcluded = {
+            boundary?.excludes($0, of: number, localStart: localStart) == true
         }
         // The source cluster of a restore may have deleted records that the restore has left in the bucket.
         if let boundary, let localStart, log.earliestOffset < localStart {

@@ -47,10 +47,10 @@ final class TieredPartition {
     var checkingBucket = Activity()
     var recordingLogStart = Activity()
     var reloading = Activity()
-    /// The check that the bucket has the objects of the local segments that are due for deletion.
+    /// The verification of the remote copies of the local segments that are due for deletion.
     var confirming = Activity()
-    /// The time at which the check in `confirming` sent its latest request to the store.
-    var confirmationTime = Instant.zero
+    /// The verification of the remote segments that a read has failed on, or that are recorded as damaged.
+    var verifyingSuspects = Activity()
     /// True once an elected replica has searched the bucket for segments that the metadata lacks.
     var hasDiscoveredSegments = false
     /// The topic's tiered storage settings at the time when the replica last started to load the metadata.
@@ -64,12 +64,16 @@ final class TieredPartition {
     var gaugeSamples: [(metric: MetricDefinition, value: Int64)] = []
 
     var readFailure: RemoteLogFailure?
+    /// The segment whose missing or corrupt object has caused the latest read failure.
+    var unreadableSegment: RemoteSegmentMetadata?
     /// True from the time that a read is interrupted until the readers are woken.
     var isReadPending = false
     /// The deadline of the earliest timer that wakes throttled readers.
     var wakeTime = Instant.distantFuture
     /// The positions at which recent reads stopped, keyed by the offset that each reader will request next.
     var cursors: [Offset: SegmentCursor] = [:]
+    /// The offsets that the latest read has returned, and the position at which that read started.
+    var latestRead: (offsets: Range<Offset>, start: SegmentCursor)?
     /// The searches for aborted transactions that a download has interrupted, keyed by the offsets of their reads.
     var abortSearches: [Range<Offset>: AbortedTransactionSearch] = [:]
     /// The aborted transactions that the latest search has read from the transaction indexes.
@@ -183,6 +187,7 @@ final class TieredPartition {
                 ["partition": partition.name, "cause": loss.description])
         }
         restoreProducers()
+        verifySuspectSegments()
         guard role == .leader else { return }
         indexAttachedSegments()
         expireSegments()

@@ -17,6 +17,8 @@ struct SegmentCursor {
     var indexedOffset: Offset?
     /// The number of bytes that the consecutive reads before this position have returned or skipped.
     var sequentialBytes = 0
+    /// The number of bytes that were downloaded for this reader, and that the reader has not passed yet.
+    var unreadBytes = 0
 
     /// Creates a cursor at the start of `metadata`.
     init(_ metadata: RemoteSegmentMetadata) {
@@ -26,6 +28,8 @@ struct SegmentCursor {
     mutating func advance(past batch: RecordBatchHeader) {
         position += batch.sizeInBytes
         (nextOffset, indexedOffset) = (batch.nextOffset, nil)
+        sequentialBytes += batch.sizeInBytes
+        unreadBytes = max(unreadBytes - batch.sizeInBytes, 0)
     }
 }
 
@@ -92,7 +96,6 @@ extension CachedSegment {
         -> RecordBatchHeader?
     {
         guard cursor.position < size else { return nil }
-        sequentialBytes = cursor.sequentialBytes
         if let indexed = cursor.indexedOffset,
             try plausibleHeader(at: cursor.position)?.lastOffset ?? Offset(.max) > indexed
         {

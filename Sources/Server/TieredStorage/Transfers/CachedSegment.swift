@@ -12,11 +12,15 @@ enum ReadInterruption: Error {
     case downloading
     /// The reader must try again at this time.
     case throttled(until: Instant)
-    case failed(RemoteLogFailure)
+    /// The reader needs the records at `positions`, but the cache lacks them from the position `missingFrom` on. No
+    /// download has been started.
+    case notCached(positions: Range<Int>, missingFrom: Int)
+    /// The read has failed. The second value is the segment that could not be read, if a segment is the cause.
+    case failed(RemoteLogFailure, RemoteSegmentMetadata? = nil)
 }
 
-/// A view of a remote segment through the `RemoteReadCache`. Each method returns immediately. If data is not cached,
-/// the method starts its download and throws.
+/// A view of a remote segment through the `RemoteReadCache`. Each method returns immediately. If the manifest or an
+/// index is not cached, the method starts its download and throws. Only `download` and `readAhead` download records.
 ///
 /// A reader that misses the cache downloads at most one block. Read-ahead downloads up to a group of blocks with one
 /// request. Each download is one cache entry (decisions 0295 and 0373).
@@ -25,6 +29,14 @@ struct CachedSegment {
     private struct Source {
         let positions: Range<Int>
         let records: DownloadedRecords
+    }
+
+    /// A range that a reader needs, and the cache entry from which the reader will take that range.
+    private struct MissingSource {
+        let positions: Range<Int>
+        let entry: Range<Int>
+        /// False if the download of the entry has not started.
+        let isCached: Bool
     }
 
     /// The delay before a reader tries again after the cache was full.
@@ -38,9 +50,8 @@ struct CachedSegment {
     var waiter: ReadWaiter?
     /// The value of `RemoteReadRequest.hasWaited` for this read.
     var hasWaited = true
-    /// The number of bytes that this reader has read without a seek. A download exceeds the bytes that the reader needs
-    /// by at most a quarter of this number, or by the cache's initial download.
-    var sequentialBytes = 0
+    /// The number of bytes of records whose downloads this reader has started.
+    private(set) var requestedBytes = 0
     /// The entries that this reader has used. Their positions do not overlap, so a response contains exactly the bytes
     /// that were verified, even if the cache replaces an entry during the read.
     private var sources: [Source] = []
@@ -67,7 +78,7 @@ struct CachedSegment {
         let (cache, key, loop) = (service.readCache, key(part), loop)
         switch cache.lookUp(key, size: size, waiter: waiter, now: loop.now) {
         case .finished(.success(let value)): return value
-        case .finished(.failure(let failure)): throw .failed(failure)
+        case .finished(.failure(let failure)): throw .failed(failure, metadata)
         case .full: throw .throttled(until: loop.now + Self.fullCacheBackoff)
         case .loading: throw .downloading
         case .reserved:
@@ -113,11 +124,9 @@ struct CachedSegment {
 
     /// Returns the positions of the cache entry that contains `position`, or nil if there is no such entry.
     private func cachedRange(at position: Int, _ ranges: DownloadRanges) -> Range<Int>? {
-        func isCached(_ range: Range<Int>) -> Bool {
-            service.readCache.contains(key(.records(range)))
-        }
-        return ranges.ranges(containing: position).first(where: isCached)
-            ?? ranges.ends(from: position).first(where: isCached)
+        service.readCache.firstEntry(
+            among: ranges.ranges(containing: position) + ranges.ends(from: position),
+            of: metadata.id, now: loop.now)
     }
 
     /// Returns a byte range of the segment from the cache. If the range is missing, this method starts its download
@@ -155,8 +164,21 @@ struct CachedSegment {
         return found.records
     }
 
-    /// Adds the entries that contain `positions` to `sources`.
+    /// Adds the cache entries that contain `positions` to `sources`. Throws `notCached` if an entry is missing.
     mutating func load(_ positions: Range<Int>) throws(ReadInterruption) {
+        try load(positions, downloadBytes: nil)
+    }
+
+    /// Starts to download the part of `positions` that is not cached, and throws the reason why the reader must wait.
+    ///
+    /// - Parameter preferredBytes: The size to which a smaller download is extended, if the cache has enough memory.
+    mutating func download(_ positions: Range<Int>, preferredBytes: Int) throws(ReadInterruption) {
+        try load(positions, downloadBytes: preferredBytes)
+    }
+
+    private mutating func load(_ positions: Range<Int>, downloadBytes: Int?)
+        throws(ReadInterruption)
+    {
         let manifest = try manifest()
         let ranges = downloadRanges(manifest)
         guard positions.count <= max(service.readCache.bytesMax / 2, 2 * ranges.smallestSize) else {
@@ -164,7 +186,10 @@ struct CachedSegment {
                 "a batch claims \(positions.count) bytes, which is too large for "
                     + "remote.log.reader.cache.bytes", at: positions.prefix(1))
         }
-        let missing = missingSources(of: positions, ranges)
+        let missing = missingSources(of: positions, ranges, preferredBytes: downloadBytes ?? 0)
+        if downloadBytes == nil, let first = missing.first(where: { !$0.isCached }) {
+            throw .notCached(positions: positions, missingFrom: first.positions.lowerBound)
+        }
         let needed = missing.map { (key: key(.records($0.entry)), size: $0.entry.count) }
         if manifest.isTransformed { try requireAdmission(of: needed, toRead: positions) }
         guard needed.count < 2 || service.readCache.makeSpace(for: needed, now: loop.now) else {
@@ -172,11 +197,12 @@ struct CachedSegment {
         }
         var interruption: ReadInterruption?
         // All missing blocks are requested before the first interruption is thrown.
-        for (positions, entry) in missing {
+        for source in missing {
             do throws(ReadInterruption) {
-                let downloaded = try records(at: entry, manifest)
-                sources.append(Source(positions: positions, records: downloaded))
+                let downloaded = try records(at: source.entry, manifest)
+                sources.append(Source(positions: source.positions, records: downloaded))
             } catch {
+                if error.isDownloading, !source.isCached { requestedBytes += source.entry.count }
                 interruption = interruption ?? error
             }
         }
@@ -201,10 +227,10 @@ struct CachedSegment {
     }
 
     /// Returns the ranges that `sources` lacks to cover `positions`, each with the range of its cache entry.
-    private func missingSources(of positions: Range<Int>, _ ranges: DownloadRanges)
-        -> [(positions: Range<Int>, entry: Range<Int>)]
-    {
-        var missing: [(positions: Range<Int>, entry: Range<Int>)] = []
+    private func missingSources(
+        of positions: Range<Int>, _ ranges: DownloadRanges, preferredBytes: Int
+    ) -> [MissingSource] {
+        var missing: [MissingSource] = []
         var next = positions.lowerBound
         while next < positions.upperBound {
             if let known = source(at: next) {
@@ -213,16 +239,16 @@ struct CachedSegment {
             }
             let start = next
             let wanted = max(
-                sequentialBytes / 4, positions.upperBound - start,
-                service.readCache.initialDownloadBytes(now: loop.now))
+                preferredBytes - (start - positions.lowerBound), positions.upperBound - start)
             let sizeLimit = min(wanted, service.readCache.downloadBytes(now: loop.now))
-            let entry =
-                cachedRange(at: start, ranges) ?? ranges.download(at: start, sizeLimit: sizeLimit)
+            let cached = cachedRange(at: start, ranges)
+            let entry = cached ?? ranges.download(at: start, sizeLimit: sizeLimit)
             next = entry.upperBound
             for later in sources where later.positions.lowerBound > start {
                 next = min(next, later.positions.lowerBound)
             }
-            missing.append((start..<next, entry))
+            missing.append(
+                MissingSource(positions: start..<next, entry: entry, isCached: cached != nil))
         }
         return missing
     }
@@ -255,12 +281,15 @@ struct CachedSegment {
         return found
     }
 
-    /// Starts the downloads that lie within `count` bytes from `position` on. Returns false if the cache is full.
+    /// Starts the downloads that lie within `count` bytes from `position` on. Returns false if the cache is full, or if
+    /// the next download exceeds `credit`.
     ///
     /// A failure is not reported here, because the reader encounters it when it reaches the data.
     ///
-    /// - Parameter sizeLimit: The preferred maximum size of one download in bytes.
-    func readAhead(from position: Int, count: Int, sizeLimit: Int) -> Bool {
+    /// - Parameters:
+    ///   - sizeLimit: The preferred maximum size of one download in bytes.
+    ///   - credit: The number of bytes that may still be downloaded. Each download lowers the value.
+    func readAhead(from position: Int, count: Int, sizeLimit: Int, credit: inout Int) -> Bool {
         var copy = self
         copy.waiter = nil
         let manifest: SegmentManifest
@@ -272,14 +301,16 @@ struct CachedSegment {
         let ranges = downloadRanges(manifest)
         var next = position
         while next < min(position + count, size) {
-            let entry =
-                cachedRange(at: next, ranges) ?? ranges.download(at: next, sizeLimit: sizeLimit)
+            let cached = cachedRange(at: next, ranges)
+            let entry = cached ?? ranges.download(at: next, sizeLimit: sizeLimit)
             guard entry.upperBound <= position + count else { break }
+            guard cached != nil || entry.count <= credit else { return false }
             next = entry.upperBound
             do throws(ReadInterruption) {
                 _ = try copy.records(at: entry, manifest)
             } catch {
                 guard error.isDownloading else { return false }
+                if cached == nil { credit -= entry.count }
             }
         }
         return true
@@ -326,7 +357,7 @@ struct CachedSegment {
         let failure = RemoteLogFailure(
             .corrupt, "The remote segment \(object) is corrupt: \(reason).")
         service.readCache.invalidate(parts.map(key), because: failure, now: loop.now)
-        return .failed(failure)
+        return .failed(failure, metadata)
     }
 }
 

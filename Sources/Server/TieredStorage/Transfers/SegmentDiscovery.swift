@@ -27,6 +27,8 @@ final class SegmentDiscovery {
     private let context: ShardContext
     private var completion: ((RemoteLogFailure?) -> Void)?
     private var timer: TimerID?
+    /// The offset of the replica's first local record, or nil if the replica has no local records.
+    var localRecordsStart: Offset?
     /// Returns true if a segment in the bucket must stay out of the index.
     var isExcluded: (RemoteSegmentMetadata) -> Bool = { _ in false }
     /// Returns true if the log needs a segment even if another cluster has marked the segment as deleted.
@@ -55,7 +57,7 @@ final class SegmentDiscovery {
             timer = context.loop.scheduleTimer(at: context.loop.now + Self.listingTimeout) {
                 [self] in
                 timer = nil
-                completion.take()?(nil)
+                skip(because: "The store has not responded within \(Self.listingTimeout.rounded).")
             }
         }
         let resume = context.callback { [self] (result: Result<Offset?, RemoteStorageError>) in
@@ -65,11 +67,11 @@ final class SegmentDiscovery {
             case .success(let end):
                 let indexedEnd = list?.segments.map(\.offsets.upperBound).max() ?? .zero
                 if end ?? .zero > max(logEnd, indexedEnd) { listSegments() } else { finish(nil) }
-            case .failure(let error) where hasHistory && (logEnd > .zero || !error.isDamage):
-                finish(nil)
-            case .failure(.store(let error)) where error.kind != .noSuchKey:
-                finish(RemoteLogFailure(RemoteStorageError.store(error)))
-            case .failure: listSegments()
+            // A damaged manifest must not hide the other segments.
+            case .failure(let error) where error.isDamage: listSegments()
+            case .failure(let error) where hasHistory: skip(because: error.description)
+            case .failure(.encryption): listSegments()
+            case .failure(let error): finish(RemoteLogFailure(error))
             }
         }
         service.storage.findUploadedEnd(
@@ -79,6 +81,27 @@ final class SegmentDiscovery {
     }
 
     private func finish(_ failure: RemoteLogFailure?) { completion.take()?(failure) }
+
+    /// Lets the replica lead without the search, and logs the risk.
+    private func skip(because cause: String) {
+        let consequence =
+            "The replica leads without comparing its log with the bucket. If its log and "
+            + "\(RemoteLogMetadataTopic.name) have both lost records, the replica reuses the offsets of "
+            + "uploaded records."
+        context.node.log.write(
+            .warn, "bucketCheckSkipped", peer: "partition",
+            [
+                "partition": TopicPartition(name.topic, name.key.partition), "cause": cause,
+                "consequence": consequence,
+            ])
+        finish(nil)
+    }
+
+    /// True if this cluster is known to upload nothing, so that all new segments in the bucket belong to another
+    /// cluster.
+    private var isBucketOfOtherCluster: Bool {
+        context.isBucketReadOnly || service.ownership.denial?.reason == .otherCluster
+    }
 
     /// Indexes all unknown segments of the partition, even if the log reaches the end of the uploaded records.
     func listSegments() {
@@ -92,11 +115,7 @@ final class SegmentDiscovery {
                 // therefore cannot be a former leader's upload in progress.
                 service.metadata.catchUp(name.key, in: context) { [self] failure in
                     guard failure == nil else { return finish(failure) }
-                    let known = Set(list?.segments.map(\.id) ?? [])
-                    let unknown = inventory.segments.filter {
-                        $0.hasManifest && !known.contains($0.name.segmentID)
-                    }
-                    index(unknown[...])
+                    indexUnknownSegments(of: inventory)
                 }
             }
         }
@@ -107,10 +126,26 @@ final class SegmentDiscovery {
         }
     }
 
+    private func indexUnknownSegments(of inventory: BucketInventory) {
+        // The owner of the bucket determines which segments can be this cluster's own segments.
+        service.ownership.confirm(mayClaim: false, in: context) { [self] failure in
+            // A denial or a missing owner object is a result, but an outage leaves the owner unknown.
+            guard failure?.cause != .store(.unavailable), failure?.cause != .store(.tooManyRequests)
+            else { return finish(failure) }
+            let list = list
+            let known = Set(list?.segments.map(\.id) ?? [])
+            let unknown = inventory.segments.filter {
+                $0.hasManifest && !known.contains($0.name.segmentID)
+                    && list?.condition(of: $0.name.segmentID) != .foreign
+            }
+            index(unknown[...])
+        }
+    }
+
     /// Indexes the segments in ascending order. After an interruption the last segment is thus still unindexed, so the
     /// next attempt detects the missing segments.
     private func index(_ segments: ArraySlice<ListedSegment>) {
-        typealias Outcome = Result<RemoteSegmentMetadata, RemoteStorageError>
+        typealias Outcome = Result<DescribedSegment, RemoteStorageError>
         let batch = Array(segments.prefix(Self.batchSize))
         guard !batch.isEmpty else { return finish(nil) }
         var outcomes: [Int: Outcome] = [:]
@@ -134,34 +169,44 @@ final class SegmentDiscovery {
                     }
                 }
             }
-            service.storage.readMetadata(of: segment, completion: resume)
+            service.storage.describe(segment, completion: resume)
         }
     }
 
     private func changes(
-        indexing listed: ListedSegment, _ outcome: Result<RemoteSegmentMetadata, RemoteStorageError>
+        indexing listed: ListedSegment, _ outcome: Result<DescribedSegment, RemoteStorageError>
     ) throws(RemoteLogFailure) -> [RemoteLogEvent.Change] {
+        let segment: RemoteSegmentMetadata
         switch outcome {
         case .failure(let error):
             guard error.isDamage else { throw RemoteLogFailure(error) }
             context.node.log.write(
                 .error, "remoteSegmentNotIndexed", peer: "partition", ["cause": error])
             return []
-        case .success(let segment) where isExcluded(segment): return []
-        case .success(let segment) where segment.lastEpoch > leaderEpoch:
-            // The owner has uploaded this segment after an election that a copy of the cluster has not seen.
-            if service.ownership.denial?.reason == .otherAddresses || context.isBucketReadOnly {
-                return []
+        case .success(let described):
+            segment = described.metadata
+            if let damage = described.damage {
+                context.node.log.write(
+                    .error, "remoteSegmentDamaged", peer: "partition", ["cause": damage])
             }
-            throw RemoteLogFailure(
-                .metadata,
-                "The bucket has records of leader epoch \(segment.lastEpoch.rawValue), but the cluster metadata has "
-                    + "epoch \(leaderEpoch.rawValue), so that metadata is outdated. Remedy: "
-                    + Remedy.raiseLeaderEpochs.description
-            )
-        case .success(let segment):
+        }
+        // Another cluster's segment must never replace the local records, even if the leader epochs are equal.
+        let reachesLocalRecords = localRecordsStart.map { segment.endOffset >= $0 } == true
+        guard !isExcluded(segment), !(isBucketOfOtherCluster && reachesLocalRecords) else {
+            return []
+        }
+        guard segment.lastEpoch > leaderEpoch else {
             return RemoteLogEvent.Change.indexing(
                 segment, isDeleted: listed.isDeleted && !isNeeded(segment))
         }
+        // The owner has uploaded this segment after an election that this cluster has not seen.
+        if isBucketOfOtherCluster || service.ownership.denial?.reason == .otherAddresses {
+            return []
+        }
+        throw RemoteLogFailure(
+            .metadata,
+            "The bucket has records of leader epoch \(segment.lastEpoch.rawValue), but the cluster metadata has "
+                + "epoch \(leaderEpoch.rawValue), so that metadata is outdated. Remedy: "
+                + Remedy.raiseLeaderEpochs.description)
     }
 }

@@ -116,7 +116,9 @@ extension Remedy {
     }
 
     static let skipRecords = discarding(
-        "the damaged records", "if no intact copy exists, move the consumers past their offsets")
+        "the damaged records",
+        "if no intact copy exists, move the consumers past their offsets; this finding ends when retention or "
+            + "martlet delete-records has removed the segment")
 
     static let restoreBackup = keepingData("restore the records from a backup")
 

@@ -1,4 +1,3 @@
-internal import Bytes
 internal import Model
 internal import RemoteStorage
 internal import TieredBucket
@@ -59,34 +58,21 @@ extension Bucket {
         var damage: [String] = []
         for (_, segments) in topic.partitions(where: { !$0.listed.isDeleted }) {
             guard let last = StoredTopic.newest(among: segments) else { continue }
-            let problem: String?
             do throws(RemoteStorageError) {
-                problem = try await findProblem(inStateOf: last)
+                try await perform {
+                    $0.verifyEndState(
+                        of: last.metadata, at: RemoteSegment(name: last.listed.name), completion: $1
+                    )
+                }
             } catch {
                 guard error.isDamage else {
                     throw .failed("The bucket cannot be read: \(error.description)")
                 }
-                problem = error.description
+                damage.append(
+                    "\(error.description) The partition cannot continue until you restore or remove the objects of "
+                        + "that segment.")
             }
-            guard let problem else { continue }
-            damage.append(
-                "The object \(manager.keys.key(.indexes, of: last.listed.name)) is corrupt: \(problem). The "
-                    + "partition cannot continue until you restore or remove the objects of that segment."
-            )
         }
         return damage
-    }
-
-    private func findProblem(inStateOf segment: StoredTopic.Segment)
-        async throws(RemoteStorageError) -> String?
-    {
-        let manifest = try await perform {
-            $0.readManifest(of: RemoteSegment(name: segment.listed.name), completion: $1)
-        }
-        var indexes: [RemoteIndexKind: SharedBytes] = [:]
-        for kind in [RemoteIndexKind.transaction, .producerSnapshot, .leaderEpoch] {
-            indexes[kind] = try await perform { $0.readIndex(kind, of: manifest, completion: $1) }
-        }
-        return RemoteLogVerification.findProblem(in: indexes, of: segment.metadata)
     }
 }

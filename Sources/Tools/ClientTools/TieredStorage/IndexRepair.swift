@@ -44,9 +44,7 @@ struct IndexRepair {
         -> Bool
     {
         var isComplete = true
-        let configs = try await requireSuccess(
-            await admin.topicConfig(RestoreSettings.boundaryName, of: [topic.name]))
-        let boundary = configs[topic.name].flatMap { RestoreBoundary(parsing: $0, of: topic.id) }
+        let boundary = try await restoreBoundary(of: topic)
         for number in topic.partitions.map(\.partition) {
             let (partition, key) = (
                 TopicPartition(topic.name, number), PartitionKey(topic.id, number)
@@ -67,7 +65,10 @@ struct IndexRepair {
                 continue
             }
             if !added.isEmpty {
-                if !isDryRun { try await append(added, of: topic.name, key) }
+                let changes = added.flatMap {
+                    RemoteLogEvent.Change.indexing($0.metadata, isDeleted: $0.listed.isDeleted)
+                }
+                if !isDryRun { try await append(changes, of: topic.name, key) }
                 host.output.line(
                     "\(partition): \(isDryRun ? "would index" : "indexed") \(counted(added.count, "segment"))"
                 )
@@ -87,13 +88,19 @@ struct IndexRepair {
         return isComplete
     }
 
+    func restoreBoundary(of topic: TopicDescription) async throws(ToolFailure) -> RestoreBoundary? {
+        let configs = try await requireSuccess(
+            await admin.topicConfig(RestoreSettings.boundaryName, of: [topic.name]))
+        return configs[topic.name].flatMap { RestoreBoundary(parsing: $0, of: topic.id) }
+    }
+
     private func plan(
         for partition: TopicPartition, _ key: PartitionKey, candidates: [StoredTopic.Segment]
     )
         async throws(ClientError) -> (added: [StoredTopic.Segment], remainingGaps: [Range<Offset>])
     {
-        let localStart = try await offset(.earliestLocal, of: partition)
-        let start = try await offset(.earliest, of: partition)
+        let localStart = try await offset(.earliestLocal, of: partition).offset
+        let start = try await offset(.earliest, of: partition).offset
         guard start < localStart else { return (Self.selected(among: candidates, gaps: []), []) }
         let indexed = catalog.readableSegments(of: key)
         let ends = try await RemoteLogVerification.epochEnds(
@@ -109,18 +116,17 @@ struct IndexRepair {
         return (added, gaps(adding: added))
     }
 
-    private func offset(_ spec: OffsetSpec, of partition: TopicPartition) async throws(ClientError)
-        -> Offset
+    func offset(_ spec: OffsetSpec, of partition: TopicPartition) async throws(ClientError)
+        -> ListedOffset
     {
         guard let listed = try await admin.listOffsets([(partition, spec)]).first else {
             throw .rejected(.unknownTopicOrPartition, message: nil)
         }
-        return try listed.result.get().offset
+        return try listed.result.get()
     }
 
-    private func append(
-        _ segments: [StoredTopic.Segment], of topic: Identifier, _ key: PartitionKey
-    )
+    /// Appends changes of one partition to `__remote_log_metadata`.
+    func append(_ changes: [RemoteLogEvent.Change], of topic: Identifier, _ key: PartitionKey)
         async throws(ToolFailure)
     {
         let name = RemoteLogMetadataTopic.name
@@ -133,19 +139,15 @@ struct IndexRepair {
             of: RemoteLogMetadataTopic.partitioningKey(of: key), among: partitionCount)
         let producer = Producer(client, runtime: try host.runtime())
         do {
-            for segment in segments {
-                for change in RemoteLogEvent.Change.indexing(
-                    segment.metadata, isDeleted: segment.listed.isDeleted)
-                {
-                    let value = try RemoteLogEvent(change, topic: topic, partition: key)
-                        .encoded(by: .none, at: SystemClock.wall())
-                    _ = try await producer.send(
-                        ProducerRecord(topic: name, partition: home, value: value))
-                }
+            for change in changes {
+                let value = try RemoteLogEvent(change, topic: topic, partition: key)
+                    .encoded(by: .none, at: SystemClock.wall())
+                _ = try await producer.send(
+                    ProducerRecord(topic: name, partition: home, value: value))
             }
         } catch {
             throw .failed(
-                "\(name) cannot be written: \(error) Run the command again to continue the repair.")
+                "\(name) cannot be written: \(error) Run the command again to continue.")
         }
         await producer.close()
     }

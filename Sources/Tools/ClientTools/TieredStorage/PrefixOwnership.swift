@@ -74,7 +74,7 @@ struct PrefixOwnership {
     }
 
     /// Makes the cluster the owner, and fences the former owner.
-    func takeOver() async throws(ToolFailure) {
+    func takeOver(recording foreignSegments: ForeignSegments) async throws(ToolFailure) {
         let entropy = try host.runtime().entropy
         let token = UUID.random { entropy.next() }.description
         var owner = BucketOwner(
@@ -85,6 +85,7 @@ struct PrefixOwnership {
         // Retry, because a write of the former owner that was in flight can undo the take-over.
         for attempt in 1...Self.attemptsMax {
             try await write(owner)
+            try await foreignSegments.record()
             try await change(.set(BucketOwner.readOnlyConfigName, "false"))
             guard await pause(for: Self.settlingTime) else { throw .exit(ExitCode.interrupted) }
             guard let denial = try await denial(by: readOwner()) else { break }

@@ -1,10 +1,7 @@
-internal import Bytes
 internal import ClientRuntime
 internal import Diagnostics
-internal import LogStorage
 internal import Model
 internal import Ports
-internal import ProducerState
 internal import RemoteLogMetadata
 internal import RemoteStorage
 internal import TieredBucket
@@ -25,8 +22,6 @@ struct RemoteLogVerification {
         let segment: RemoteSegmentMetadata
         let problem: String
     }
-
-    private static let readSize = 8 << 20
 
     let bucket: Bucket
     let admin: Admin
@@ -86,7 +81,7 @@ struct RemoteLogVerification {
         failed.formUnion(try await report(damaged))
         host.output.line(
             failed.isEmpty
-                ? "The bucket has the remote segments of all \(targets.count) tiered partitions."
+                ? "The bucket has the remote segments of \(counted(targets.count, "tiered partition"))."
                 : "The remote segments of \(failed.count) of \(targets.count) tiered partitions failed the "
                     + "verification. The lines above give the causes.")
         return failed.isEmpty
@@ -173,77 +168,23 @@ struct RemoteLogVerification {
         for segment in segments {
             guard !InterruptHandler.isInterrupted else { throw .exit(ExitCode.interrupted) }
             progress.report("\(target.partition) at offset \(segment.startOffset.rawValue)")
-            var problem: String?
+            let name = RemoteSegmentName(
+                topic: target.partition.topic.text, topicID: target.key.topicID.uuid,
+                partition: target.key.partition, startOffset: segment.startOffset,
+                segmentID: segment.id)
+            let objects = RemoteSegment(name: name, customMetadata: segment.customMetadata)
             do {
-                problem = try await findProblem(in: segment, of: target)
+                try await bucket.perform { $0.verify(segment, at: objects, completion: $1) }
             } catch {
                 // An outage or wrong credentials do not show that the segment is damaged. Stop, because such an error
                 // would affect every segment.
                 if case .store(let failure) = error, failure.kind != .noSuchKey {
                     throw .failed("The bucket cannot be read: \(error.description)")
                 }
-                problem = error.description
-            }
-            if let problem {
-                damaged.append(DamagedSegment(target: target, segment: segment, problem: problem))
+                damaged.append(
+                    DamagedSegment(target: target, segment: segment, problem: error.description))
             }
         }
         return damaged
-    }
-
-    /// Downloads the three objects of a segment. Returns a description of the first problem, or nil if the segment is
-    /// intact.
-    private func findProblem(in segment: RemoteSegmentMetadata, of target: Target)
-        async throws(RemoteStorageError) -> String?
-    {
-        let name = RemoteSegmentName(
-            topic: target.partition.topic.text, topicID: target.key.topicID.uuid,
-            partition: target.key.partition, startOffset: segment.startOffset, segmentID: segment.id
-        )
-        let remote = RemoteSegment(name: name, customMetadata: segment.customMetadata)
-        let manifest = try await bucket.perform { $0.readManifest(of: remote, completion: $1) }
-        guard manifest.segmentSize == Int(segment.size) else {
-            return
-                "the manifest has \(manifest.segmentSize) bytes, but the metadata has \(segment.size)"
-        }
-        var indexes: [RemoteIndexKind: SharedBytes] = [:]
-        for kind in RemoteIndexKind.allCases {
-            indexes[kind] = try await bucket.perform {
-                $0.readIndex(kind, of: manifest, completion: $1)
-            }
-        }
-        if let problem = Self.findProblem(in: indexes, of: segment) { return problem }
-        var scanner = RemoteSegmentScanner(segment, offsetIndex: indexes[.offset] ?? .empty)
-        while !scanner.isFinished {
-            let range =
-                scanner.position..<scanner.position + max(Self.readSize, scanner.neededBytes)
-            let pieces = try await bucket.perform {
-                $0.readRange(range, of: manifest, completion: $1)
-            }
-            do { try scanner.scan(SharedBytes(joining: pieces)) } catch { return error.description }
-        }
-        return nil
-    }
-
-    /// Decodes the transaction index, the producer snapshot and the leader epochs as a broker does. Returns a
-    /// description of the first problem, or nil.
-    static func findProblem(
-        in indexes: [RemoteIndexKind: SharedBytes], of segment: RemoteSegmentMetadata
-    ) -> String? {
-        do throws(DecodeError) {
-            _ = try segment.abortedTransactions(in: indexes[.transaction] ?? .empty)
-        } catch {
-            return "the transaction index has \(error)"
-        }
-        do throws(LogError) {
-            let state = try LogContinuation(
-                at: segment.offsets.upperBound, leaderEpochs: indexes[.leaderEpoch] ?? .empty,
-                producerSnapshot: indexes[.producerSnapshot] ?? .empty, producerExpiration: .zero,
-                now: Timestamp(0))
-            return state.lastEpoch == segment.lastEpoch
-                ? nil : "the leader epochs contradict the metadata"
-        } catch {
-            return "\(error)"
-        }
     }
 }

@@ -55,7 +55,7 @@ package enum TieredStorageCommand: Tool {
         case "repair": isComplete = try await run.repair()
         case "attach": isComplete = try await run.attach()
         case "undelete": try await run.undelete()
-        default: try await run.ownership.takeOver()
+        default: try await run.takeOver()
         }
         await run.admin.close()
         return isComplete ? ExitCode.success : ExitCode.failure
@@ -146,6 +146,13 @@ package enum TieredStorageCommand: Tool {
 
         // MARK: Actions
 
+        func takeOver() async throws(ToolFailure) {
+            let client = try host.clientConfiguration(arguments)
+            try await ownership.takeOver(
+                recording: ForeignSegments(bucket: bucket, admin: admin, client: client, host: host)
+            )
+        }
+
         /// Returns true if the index then covers the remote offsets of all selected topics.
         func repair() async throws(ToolFailure) -> Bool {
             let inventory = try await listBucket()
@@ -224,7 +231,7 @@ package enum TieredStorageCommand: Tool {
                 throw .failed(
                     "\(cause)\(state) Run the command again to attach the remaining topics.")
             }
-            if takesOver, !isOwner { try await ownership.takeOver() }
+            if takesOver, !isOwner { try await takeOver() }
             print([
                 "Attached \(counted(plan.attachments.count, "topic")) with unlimited retention. The bucket does not "
                     + "store topic configs, or the partitions that have no segment."

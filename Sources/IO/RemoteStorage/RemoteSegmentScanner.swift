@@ -8,7 +8,7 @@ internal import RemoteLogMetadata
 ///
 /// A checksum does not cover a batch's base offset and leader epoch, so the scanner compares both with the metadata.
 /// Offsets may have gaps, because a topic may have been compacted before it was tiered.
-struct RemoteSegmentScanner {
+struct RemoteSegmentScanner: Sendable {
     /// The reason why a segment is not intact.
     struct Damage: Error, Equatable {
         let description: String
@@ -21,10 +21,14 @@ struct RemoteSegmentScanner {
     /// is its relative offset.
     private var indexEntries: [Int: Int64] = [:]
     private var nextOffset: Offset
-    /// The position of the first batch that has not been checked.
+    /// The position of the first batch that has not been checked completely.
+    private var batchStart = 0
+    /// The bytes of that batch's header, while the header is incomplete.
+    private var headerPieces: [SharedBytes] = []
+    /// The header of that batch, and the checksum of its bytes so far.
+    private var current: (header: RecordBatchHeader, checksum: UInt32)?
+    /// The number of bytes that `scan` has received.
     private(set) var position = 0
-    /// The number of bytes from `position` on that the next call of `scan` needs.
-    private(set) var neededBytes = RecordBatchHeader.size
 
     var isFinished: Bool { position == Int(segment.size) }
 
@@ -40,31 +44,46 @@ struct RemoteSegmentScanner {
         indexEntries[0] = nil
     }
 
-    /// Checks the complete batches in `bytes`, which start at `position`.
+    /// Checks the next bytes of the segment. The scanner keeps at most one batch header, so the bytes may end anywhere.
     mutating func scan(_ bytes: SharedBytes) throws(Damage) {
-        let start = position
-        neededBytes = RecordBatchHeader.size
-        while position - start < bytes.count {
-            let batch: RecordBatchView
-            do {
-                batch = try RecordBatchView(bytes, at: position - start)
-                try batch.checkCRC()
-            } catch .truncated(let needed, _) where needed <= Int(segment.size) - position {
-                neededBytes = needed
-                return
-            } catch {
-                throw damage("is invalid: \(error)")
+        var index = 0
+        while index < bytes.count {
+            let neededEnd = batchStart + (current?.header.sizeInBytes ?? RecordBatchHeader.size)
+            let end = min(index + neededEnd - position, bytes.count)
+            if let checksum = current?.checksum {
+                current?.checksum = bytes.crc32c(index..<end, from: checksum)
+            } else {
+                headerPieces.append(bytes[index..<end])
             }
-            try check(batch)
-            (position, nextOffset) = (position + batch.sizeInBytes, batch.nextOffset)
+            (position, index) = (position + end - index, end)
+            if current == nil, position == neededEnd { try decodeHeader() }
+            if let (header, checksum) = current, position == batchStart + header.sizeInBytes {
+                try check(header, checksum: checksum)
+                (batchStart, nextOffset, current) = (position, header.nextOffset, nil)
+            }
         }
-        if isFinished, let stray = indexEntries.keys.min() {
+        guard isFinished else { return }
+        guard batchStart == position else { throw damage("is invalid: it is truncated") }
+        if let stray = indexEntries.keys.min() {
             throw Damage(
                 description: "the offset index has position \(stray), where no batch starts")
         }
     }
 
-    private mutating func check(_ batch: RecordBatchView) throws(Damage) {
+    private mutating func decodeHeader() throws(Damage) {
+        let bytes = SharedBytes(joining: headerPieces)
+        headerPieces.removeAll(keepingCapacity: true)
+        let checksum = bytes.crc32c(RecordBatchHeader.FieldOffset.attributes..<bytes.count)
+        do { current = (try RecordBatchHeader(bytes), checksum) } catch {
+            throw damage("is invalid: \(error)")
+        }
+    }
+
+    private mutating func check(_ batch: RecordBatchHeader, checksum: UInt32) throws(Damage) {
+        guard checksum == batch.crc else {
+            let mismatch = RecordBatchError.crcMismatch(stored: batch.crc, computed: checksum)
+            throw damage("is invalid: \(mismatch)")
+        }
         guard batch.baseOffset >= nextOffset, batch.lastOffset <= segment.endOffset else {
             throw damage(
                 "has offsets \(batch.baseOffset.rawValue) to \(batch.lastOffset.rawValue), "
@@ -78,7 +97,7 @@ struct RemoteSegmentScanner {
                     + "\(expected.epoch.rawValue)")
         }
         // A lookup would skip records if an entry pointed to a batch that starts after the entry's offset.
-        if let relativeOffset = indexEntries.removeValue(forKey: position),
+        if let relativeOffset = indexEntries.removeValue(forKey: batchStart),
             relativeOffset < batch.baseOffset - segment.startOffset
         {
             throw damage("starts after the offset that the offset index has for this position")
@@ -86,6 +105,6 @@ struct RemoteSegmentScanner {
     }
 
     private func damage(_ problem: String) -> Damage {
-        Damage(description: "the batch at position \(position) \(problem)")
+        Damage(description: "the batch at position \(batchStart) \(problem)")
     }
 }

@@ -1,0 +1,122 @@
+internal import Bytes
+internal import Model
+internal import Ports
+internal import Records
+public import RemoteLogMetadata
+
+/// The metadata of a listed segment, with an end offset that does not rely on the manifest alone.
+public struct DescribedSegment: Sendable {
+    public let metadata: RemoteSegmentMetadata
+    /// The damage that the check of the end offset has found, or nil. The segment can be indexed nevertheless.
+    public let damage: RemoteStorageError?
+}
+
+/// The methods that confirm the end offset in a manifest, which has no checksum (decision 0466).
+extension RemoteStorageManager {
+    /// The sizes in bytes of the first and of the largest request with which the last batch of a segment is searched.
+    private static let headerSearchBytes = (first: 8 << 10, largest: 8 << 20)
+
+    /// Derives the metadata of a listed segment, as `readMetadata` does, and confirms its end offset.
+    ///
+    /// Another segment that starts at the next offset confirms the end offset. Otherwise this method reads the header
+    /// of the last batch. If that batch ends at another offset, the result has the offset of the batch.
+    public func describe(
+        _ segment: ListedSegment, completion: @escaping Completion<DescribedSegment>
+    ) {
+        readMetadata(of: segment) { [self] result in
+            guard case .success(let stated) = result,
+                !segment.partitionStartOffsets.contains(stated.offsets.upperBound)
+            else { return completion(result.map { DescribedSegment(metadata: $0, damage: nil) }) }
+            readLastOffset(of: RemoteSegment(name: segment.name)) { [self] result in
+                switch result {
+                case .success(let last):
+                    completion(.success(describe(stated, named: segment.name, endingAt: last)))
+                // Without the key, the records cannot be checked. Every read of the segment reports the missing key.
+                case .failure(.encryption):
+                    completion(.success(DescribedSegment(metadata: stated, damage: nil)))
+                case .failure(let error) where error.isDamage:
+                    completion(.success(DescribedSegment(metadata: stated, damage: error)))
+                case .failure(let error): completion(.failure(error))
+                }
+            }
+        }
+    }
+
+    private func describe(
+        _ stated: RemoteSegmentMetadata, named name: RemoteSegmentName, endingAt last: Offset
+    ) -> DescribedSegment {
+        guard last != stated.endOffset else {
+            return DescribedSegment(metadata: stated, damage: nil)
+        }
+        let reason =
+            "it has the end offset \(stated.endOffset.rawValue), but the last batch of the segment ends at offset "
+            + "\(last.rawValue)"
+        let damage = RemoteStorageError.corrupt(key: keys.key(.manifest, of: name), reason: reason)
+        guard last >= stated.startOffset, last < Self.offsetMax,
+            let corrected = RemoteSegmentMetadata(
+                id: stated.id, offsets: stated.startOffset..<last.next,
+                maxTimestamp: stated.maxTimestamp, size: stated.size,
+                leaderEpochs: stated.leaderEpochs, hasTransactionIndex: stated.hasTransactionIndex)
+        else { return DescribedSegment(metadata: stated, damage: damage) }
+        return DescribedSegment(metadata: corrected, damage: damage)
+    }
+
+    /// Finds the last offset of a segment's last batch. The search starts at the last entry of the offset index.
+    private func readLastOffset(of segment: RemoteSegment, completion: @escaping Completion<Offset>)
+    {
+        readManifest(of: segment) { [self] result in
+            switch result {
+            case .failure(let error): completion(.failure(error))
+            case .success(let manifest):
+                readIndex(.offset, of: manifest) { [self] result in
+                    switch result {
+                    case .failure(let error): completion(.failure(error))
+                    case .success(let index):
+                        // An entry has eight bytes, and ends with the position of its batch.
+                        let end = index.count / 8 * 8
+                        let indexed = end == 0 ? 0 : Int(index.integer(at: end - 4, as: Int32.self))
+                        readLastOffset(
+                            in: manifest,
+                            from: (0..<manifest.segmentSize).contains(indexed) ? indexed : 0,
+                            count: Self.headerSearchBytes.first, completion: completion)
+                    }
+                }
+            }
+        }
+    }
+
+    /// Follows the batch headers from `start` to the end of the segment. Each request is twice as large as the previous
+    /// request.
+    private func readLastOffset(
+        in manifest: SegmentManifest, from start: Int, count: Int,
+        completion: @escaping Completion<Offset>
+    ) {
+        readRange(start..<start + count, of: manifest) { [self] result in
+            let bytes: SharedBytes
+            switch result {
+            case .failure(let error): return completion(.failure(error))
+            case .success(let pieces): bytes = SharedBytes(joining: pieces)
+            }
+            var index = 0
+            do throws(RecordBatchError) {
+                repeat {
+                    let header = try RecordBatchHeader(bytes, at: index)
+                    let available = manifest.segmentSize - start - index
+                    guard header.sizeInBytes <= available else {
+                        throw .truncated(needed: header.sizeInBytes, available: available)
+                    }
+                    if header.sizeInBytes == available {
+                        return completion(.success(header.lastOffset))
+                    }
+                    index += header.sizeInBytes
+                } while index + RecordBatchHeader.size <= bytes.count
+            } catch {
+                let reason = "the batch at position \(start + index) is invalid: \(error)"
+                return completion(.failure(.corrupt(key: manifest.logKey, reason: reason)))
+            }
+            readLastOffset(
+                in: manifest, from: start + index,
+                count: min(2 * count, Self.headerSearchBytes.largest), completion: completion)
+        }
+    }
+}

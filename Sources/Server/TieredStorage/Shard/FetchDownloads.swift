@@ -1,0 +1,83 @@
+internal import Model
+
+/// The bytes that the readers of one topic have recently read up to the end of their partitions' remote records.
+///
+/// A partition whose remote records are finished no longer counts toward the budget of its fetch. A fast consumer of
+/// many small partitions would therefore never get more than the initial budget.
+struct FinishedReads {
+    /// The time for which the bytes count after the latest reader has finished. The time is short, because the broker
+    /// cannot tell which consumer has read the bytes.
+    private static let lifetime = Duration.seconds(2)
+
+    private var bytes = 0
+    private var expiry = Instant.zero
+
+    func bytes(at now: Instant) -> Int { now < expiry ? bytes : 0 }
+
+    mutating func add(_ added: Int, upTo limit: Int, at now: Instant) {
+        (bytes, expiry) = (min(bytes(at: now) + added, limit), now + Self.lifetime)
+    }
+}
+
+/// The downloads that the remote reads of one fetch have requested on one shard (decision 0465). The reads use only
+/// cached records. After the last read, this object starts as many downloads as the consumer's budget allows.
+///
+/// The *budget* limits the bytes that are downloaded but not delivered yet, over all partitions of the fetch. It is a
+/// small initial amount plus a fixed share of the bytes that these partitions have delivered. Only one download can
+/// exceed the budget, so that a fetch always makes progress.
+final class FetchDownloads {
+    /// A read whose first batch is not completely cached.
+    struct Miss {
+        /// True if the start of the batch is cached.
+        let isStarted: Bool
+        /// Starts to download the batch, and returns the number of requested bytes. The argument is the preferred size
+        /// in bytes of the download.
+        let download: (Int) -> Int
+    }
+
+    /// A function that starts at most the given number of bytes of read-ahead, and returns the number of requested
+    /// bytes.
+    typealias ReadAhead = (Int) -> Int
+
+    var misses: [Miss] = []
+    var readAheads: [ReadAhead] = []
+    /// True if a read has returned records, or will be repeated after a download or a delay.
+    var isProgressing = false
+    /// The largest value of `FinishedReads` among the topics of the fetch.
+    var finishedBytes = 0
+    private let initialBudget: Int
+    private var deliveredBytes = 0
+    private var unreadBytes = 0
+
+    init(initialBudget: Int) { self.initialBudget = initialBudget }
+
+    /// Adds a partition of the fetch to the budget. `cursor` is the position of the partition's next read.
+    func addReader(at cursor: SegmentCursor) {
+        deliveredBytes += cursor.sequentialBytes
+        unreadBytes += cursor.unreadBytes
+    }
+
+    func start() {
+        let budget =
+            initialBudget + (deliveredBytes + finishedBytes)
+            / RemoteReadCache.deliveredBytesPerUnreadByte
+        var credit = budget - unreadBytes
+        var postponed: [Miss] = []
+        for miss in misses.filter({ !$0.isStarted }) + misses.filter(\.isStarted) {
+            // Half of the budget is reserved for completing batches. The starts of many batches could otherwise use up
+            // the budget, and the batches would then be completed one at a time.
+            guard credit >= (miss.isStarted ? 1 : budget / 2) else {
+                postponed.append(miss)
+                continue
+            }
+            credit -= miss.download(postponed.isEmpty ? credit / misses.count : 0)
+            isProgressing = true
+        }
+        // Read-ahead must not use the budget for which another partition is waiting.
+        guard let first = postponed.first(where: \.isStarted) ?? postponed.first else {
+            for readAhead in readAheads where credit > 0 { credit -= readAhead(credit) }
+            return
+        }
+        if !isProgressing { _ = first.download(0) }
+    }
+}

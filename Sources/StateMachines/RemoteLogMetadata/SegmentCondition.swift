@@ -1,0 +1,37 @@
+internal import Bytes
+public import Model
+
+/// A finding about a segment in the bucket, which is recorded in `RemoteLogMetadataTopic` so that it survives restarts
+/// and elections (decisions 0464 and 0466). The raw values are the values in the records.
+public enum SegmentCondition: Int8, Sendable {
+    /// A verification has succeeded. This condition cancels an earlier finding of damage.
+    case intact
+    case missingObject
+    case corruptObject
+    /// Another cluster has uploaded the segment, at offsets and leader epochs that this cluster uses for other records.
+    case foreign
+
+    /// The segment ID of the events that record a condition. No segment has this ID, so Apache Kafka ignores the
+    /// events. The custom metadata of such an event contains the ID of the affected segment, and the condition.
+    static let eventID = UUID(high: .max, low: .max - 1)
+    private static let encodedSize = 17
+
+    /// Returns the change that records this condition for a segment.
+    public func change(of segment: UUID) -> RemoteLogEvent.Change {
+        var writer = ByteWriter(capacity: Self.encodedSize)
+        writer.uint64(segment.high)
+        writer.uint64(segment.low)
+        writer.integer(rawValue)
+        return .updated(id: Self.eventID, state: .deleteFinished, customMetadata: writer.finish())
+    }
+
+    /// Decodes the custom metadata of an event with the ID `eventID`. Returns nil if the bytes are invalid.
+    static func decode(_ bytes: SharedBytes) -> (segment: UUID, condition: SegmentCondition)? {
+        guard bytes.count == encodedSize,
+            let condition = SegmentCondition(rawValue: bytes.integer(at: 16, as: Int8.self))
+        else { return nil }
+        let segment = UUID(
+            high: bytes.integer(at: 0, as: UInt64.self), low: bytes.integer(at: 8, as: UInt64.self))
+        return (segment, condition)
+    }
+}
