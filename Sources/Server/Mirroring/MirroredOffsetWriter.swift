@@ -125,7 +125,8 @@ final class MirroredOffsetWriter {
     private func lowerOffsetsBeyondCut(
         of topic: TopicImage, _ state: MirroredTopicState, in pass: Pass
     ) {
-        // The truncation of a failback must not make an offset of the divergent history look like a new commit.
+        // During a failback, the moved offsets get the failback's start as their commit time. With the current time,
+        // `rewindDivergentOffsets` would mistake them for new commits.
         let isDivergent = state.phase == .logTruncation && state.failbackTimeMs >= 0
         let time = isDivergent ? Timestamp(state.failbackTimeMs) : nil
         moveOffsets(of: topic, state, time: time, in: pass) { _, index, current in
@@ -144,8 +145,9 @@ final class MirroredOffsetWriter {
         }
     }
 
-    /// Moves the offsets that precede a failback, and that the source does not have, back to the log start offset. Such
-    /// a group made its first commit after the failover's cut, so the failback has set the group's output aside.
+    /// Moves a group's offset back to the log start offset if the offset was committed before a failback, and if the
+    /// source has no offset for that group and partition. Such a group made its first commit after the failover's cut,
+    /// so the failback has set the group's output aside.
     private func rewindDivergentOffsets(
         of topic: TopicImage, _ state: MirroredTopicState,
         except groups: [MirroredGroupOffsets.Group], in pass: Pass, isCopied: (Identifier) -> Bool

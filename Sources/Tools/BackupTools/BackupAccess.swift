@@ -104,7 +104,8 @@ package struct BackupAccess: Sendable {
         return try await perform { $0.findPoint(at: time, then: $1) }
     }
 
-    /// Passes the objects of a restore to `body`. Each object lists the offsets that are lost before it.
+    /// Passes the objects of a restore to `body`. The parts of an object include the offset ranges that are lost
+    /// because of damaged objects.
     ///
     /// - Parameter readsChunks: Whether to read the selected chunks. Otherwise only missing objects and corrupt
     ///   manifests are noticed.

@@ -15,7 +15,8 @@ extension MirrorCoordinator {
     private static let joinTimeout = Duration.seconds(5)
     /// A topic whose partitions lag by less than this time has caught up.
     private static let caughtUpLagMs: Int64 = 2_000
-    /// The time without a cut after which the log start offsets move on their own, and the interval of these moves.
+    /// The time without a cut after which the coordinator advances the log start offsets separately. It is also the
+    /// interval between two such updates.
     private static let logStartInterval = Duration.seconds(5)
 
     /// Searches for a cut and stores it. `then` receives the cause if no cut was stored.
@@ -82,8 +83,8 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Lets the log start offsets follow the source while no cut can be taken, for example because a disk is full. A
-    /// failure is not reported, because the failure of the cut is, and because a later round tries again.
+    /// Lets the log start offsets follow the source while no cut can be taken, for example because a disk is full. This
+    /// method reports no failure, because the round already reports the failed cut, and a later round retries.
     private func advanceLogStarts(
         of all: [MirroredTopic], in topology: ClusterTopology, _ planner: MirrorPlanner,
         _ progress: MirrorProgress, then: @escaping () -> Void
@@ -188,8 +189,8 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Sets the read-only configs of the topics for which a source broker does not report them. `then` receives true if
-    /// all source brokers have already reported these configs.
+    /// Sets the read-only configs on each topic that at least one source broker does not report as read-only. `then`
+    /// receives true if all source brokers have already reported these configs.
     private func fence(
         _ topics: [Identifier], in topology: ClusterTopology,
         then: @escaping (_ isFenced: Bool, _ problem: String?) -> Void

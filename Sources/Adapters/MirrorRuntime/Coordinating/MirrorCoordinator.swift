@@ -32,11 +32,11 @@ final class MirrorCoordinator {
     var following = Following()
     /// The time since which each topic has waited to join the cuts.
     var joiningSince: [TopicID: Instant] = [:]
-    /// The source's topics in the latest round that needed no change. A topic that the mirror creates later is new in
-    /// the source only if this set lacks its ID.
+    /// The IDs of the source's topics in the latest round that went on to search for a cut. When the mirror discovers a
+    /// topic, the topic counts as newer than the newest cut only if this set lacks its ID.
     var knownTopicIDs: Set<TopicID> = []
     var switchProgress = SwitchProgress()
-    /// The time from which a round that takes no cut moves the log start offsets instead.
+    /// The earliest time at which a round without a cut advances the log start offsets, or nil while cuts succeed.
     var logStartTime: Instant?
     /// The time of the latest cut that was not stored, because it was equal to the stored cut.
     var confirmedCutTime = Timestamp.none

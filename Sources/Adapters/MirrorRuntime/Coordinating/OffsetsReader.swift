@@ -48,14 +48,15 @@ final class OffsetsReader {
         func accessDenied() { (isDenied, retryTime) = (true, loop.now + Self.deniedBackoff) }
     }
 
-    /// The longest lag with which the reader starts an attempt without waiting.
+    /// The maximum lag of the reader at which an attempt to find a cut may begin.
     private static let lagMax = Duration.seconds(2)
 
     private let fetcher: SourceFetcher
     private let loop: any EventLoop
     private let entropy: any RandomSource
     private var targets: [TopicPartition: Target] = [:]
-    /// The time up to which all partitions must have been read before the next attempt, while a partition lags.
+    /// The time that each partition's `caughtUpTime` must reach before the next attempt, or nil if no partition lags.
+    /// The time stays fixed during the wait, so that a reader with a constant lag also reaches it.
     private var requiredTime: Timestamp?
 
     init(_ source: MirrorSource, loop: any EventLoop, entropy: any RandomSource) {
@@ -91,8 +92,8 @@ final class OffsetsReader {
 
     /// Begins an attempt to find a cut, unless a partition lags. Returns the lagging partition, or nil.
     ///
-    /// A cut has only those offset commits outside transactions that were read before its attempt began. The cut of a
-    /// reader that has just started would therefore move the groups back to offsets that are arbitrarily old.
+    /// A cut includes a non-transactional offset commit only if that commit was read before the attempt began. The cut
+    /// of a reader that has just started would therefore move the groups back to offsets that are arbitrarily old.
     func beginAttempt() -> TopicPartition? {
         let recent = Timestamp(loop.wallTime.rawValue - Self.lagMax.inMilliseconds)
         let time = min(requiredTime ?? recent, recent)

@@ -70,7 +70,7 @@ final class ReplicaCopy: CopyTarget {
                 !end.openRuns.isEmpty
                 || producers.sortedEntries.contains { $0.coordinatorEpoch >= 0 }
         }
-        // A cut passes an offset gap only after the check of that gap.
+        // A cut includes an offset gap only after its `TombstoneCheck`, so only a gap beyond the cut can be unchecked.
         end.hasUncheckedGaps =
             !isAligning && partition.settings.cleaning != nil
             && partition.log.copiedGapEnd.rawValue > mirror.cut.endOffset
@@ -133,7 +133,7 @@ final class ReplicaCopy: CopyTarget {
     }
 
     func append(_ append: PartitionCopy.Append) {
-        // Each further gap restarts the check, so the check waits for a response without gaps.
+        // Each further gap can restart the check, so the check waits for a response without gaps.
         isCheckNext = !append.hasGaps
         // The source may have deleted all records that the check had not compared yet.
         copy.check?.skip(to: partition.log.logStartOffset)
@@ -160,7 +160,8 @@ final class ReplicaCopy: CopyTarget {
     }
 
     /// True if this cluster has deleted shared records after the failover, and the source still has these records. The
-    /// failback must then copy the whole log. Records that are older than the retention time are not missed.
+    /// failback must then copy the whole log. The value is false if the first remaining batch has exceeded the
+    /// retention time, because the deleted records have then expired too.
     private var lacksSharedRecords: Bool {
         let log = partition.log
         guard copy.sourceStart < min(log.earliestOffset, start) else { return false }
@@ -173,7 +174,7 @@ final class ReplicaCopy: CopyTarget {
             let expiry = partition.context.loop.wallTime.rawValue - retention.inMilliseconds
             return first.maxTimestamp.rawValue > expiry
         } catch {
-            // A new copy also replaces the batch that cannot be read.
+            // Copy the whole log again, which also replaces the batch that cannot be read.
             return true
         }
     }
@@ -200,7 +201,7 @@ final class ReplicaCopy: CopyTarget {
 
     // MARK: Missed tombstones
 
-    /// The end of the local records whose transactions have ended.
+    /// The last stable offset of the local log, below which all transactions have ended.
     private var decidedEnd: Offset {
         partition.log.lastStableOffset(highWatermark: partition.highWatermark)
     }
@@ -212,7 +213,8 @@ final class ReplicaCopy: CopyTarget {
 
     func check(_ response: PartitionCopy.Response) {
         isCheckNext = false
-        // If the log start offset has moved during the fetch, the copy's turn moves the check past that offset.
+        // If the log start offset has moved during the fetch, ignore the response. The next call of `append` moves the
+        // check to that offset.
         guard isCurrent, copy.check?.position ?? .none >= partition.log.logStartOffset else {
             return
         }

@@ -282,7 +282,7 @@ final class SourceFetcher {
                 Offset(found.logStartOffset), Offset(found.lastStableOffset)
             )
             switch found.errorCode {
-            // The copy's own fetch follows, and handles the cause of an error.
+            // A check ignores errors. The target's next fetch continues the copy, and handles the same error.
             case _ where fetch.isCheck: target.check(response)
             case .none where found.divergingEpoch.endOffset >= 0:
                 target.sourceDiverged(

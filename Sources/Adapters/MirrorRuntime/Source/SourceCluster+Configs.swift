@@ -145,7 +145,8 @@ extension SourceCluster {
                     partition: $0, offset: .zero, lastFetchedEpoch: .none, leaderEpoch: .none)
             }
         fetchPartitions(fetches, in: topology, bytesMax: 1, waitsForRecords: false) { results in
-            // The error of a partition is expected, because the offset 0 may have been deleted.
+            // Fail only if a partition has no response. A partition-level error is expected, because offset 0 may have
+            // been deleted.
             if let failure = results.failure,
                 fetches.contains(where: { results.values[$0.partition] == nil })
             {

@@ -27,7 +27,7 @@ extension BackupSession {
         planChecks(highWatermarks: highWatermarks, now: now)
     }
 
-    /// The partitions that have a leader and have never had a record, in ascending order.
+    /// The partitions of the current round that have an `EmptyLog` observation, in ascending order.
     package var emptyPartitions: [TopicPartition] {
         includedPartitions.filter { trackers[$0]?.emptyLog != nil }
     }

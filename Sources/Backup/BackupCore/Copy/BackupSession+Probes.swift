@@ -3,9 +3,11 @@ package import Model
 internal import Records
 
 /// The handling of offsets that a leader cannot serve (decision 0469), and the comparison of earlier copies with the
-/// leaders' logs (decision 0468).
+/// leaders' logs (decision 0468). A *gap* is a range of offsets that the backup has skipped because the leader could
+/// not serve it. A *probe* is a fetch that examines the leader's log instead of continuing the copy.
 extension BackupSession {
-    /// The number of gaps that the state lists for one log. A further gap extends the last gap.
+    /// The maximum number of gaps that the state lists for one log. Beyond this limit, a new gap is merged with the
+    /// last gap.
     static let gapsMax = 100
     /// The number of responses without records after which a pass gives up its checks of a log's gaps.
     private static let emptyResponsesMax = 4
@@ -38,8 +40,8 @@ extension BackupSession {
             let gaps = gaps(of: partition)
             if !gaps.isEmpty, probes.gapCheckTime.map({ hasWaited(since: $0, now: now) }) ?? true {
                 probes.gapCheckTime = now
-                // The search has seen both ends of a gap fail, but it may have passed readable offsets in between. A
-                // check of such an offset would cause the same copy again and again.
+                // Check only the two ends of each gap, whose fetches have failed. The search may have skipped readable
+                // offsets in between, and a check of such an offset would restart the copy endlessly.
                 probes.checks = gaps.flatMap { gap -> [LogProbes.Check] in
                     [.gap(gap, at: gap.lowerBound), .gap(gap, at: gap.upperBound - 1)]
                 }
@@ -66,7 +68,8 @@ extension BackupSession {
     }
 
     /// Returns the index of the next check of a log that has been copied up to its high watermark. An earlier copy
-    /// needs no fetch if the new copy ends with the same batch, or if a gap keeps the comparison open.
+    /// needs no fetch if the new copy ends with the same batch, or if a gap covers some of its offsets and therefore
+    /// postpones the comparison.
     func nextCheck(of tracker: LogTracker) -> Int? {
         guard attempt == nil else { return nil }
         return tracker.probes.checks.firstIndex { check in
@@ -122,7 +125,8 @@ extension BackupSession {
         trackers[partition]?.probes.failure = (fetch.offset, since)
         let error = BackupError(
             "\(partition) cannot be read at offset \(fetch.offset.rawValue): \(cause).")
-        // A gap in `__consumer_offsets` would return unknown groups to older offsets, so that topic has no gaps.
+        // The backup skips nothing in `__consumer_offsets`, which has no log ID. A gap there would restore older
+        // offsets for some groups, and the backup could not name these groups.
         guard attempt == nil, logIDs[partition] != nil, hasWaited(since: since, now: now) else {
             throw error
         }

@@ -17,7 +17,7 @@ package struct BackupSession {
         package let lastFetchedEpoch: LeaderEpoch
         /// The epoch of the leader to which the fetch is sent.
         package let leaderEpoch: LeaderEpoch
-        /// True if the fetch belongs to `LogProbes`, and does not continue the copy.
+        /// True if the fetch only examines the leader's log (see `LogProbes`), and does not continue the copy.
         var isProbe = false
 
         package init(

@@ -193,7 +193,8 @@ extension BackupTimeline {
 }
 
 extension BackupTimeline.Event {
-    /// Creates an event that has removed `copies`. The event starts at the last point that has all these copies.
+    /// Creates an event in which the cluster has lost the records of `copies`. The event's period starts at the last
+    /// restore point of the oldest copy.
     fileprivate init(
         _ kind: Kind, of copies: [EarlierCopy], from old: WrittenPoint, to new: WrittenPoint
     ) {

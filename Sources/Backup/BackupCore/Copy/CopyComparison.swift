@@ -2,8 +2,9 @@ internal import Model
 
 /// The comparison of the copies in a new restore point with the earlier copies that they replace (decision 0468).
 ///
-/// Each earlier copy has one of three results. The new copy continues the history of the earlier copy, or the partition
-/// has returned to an earlier state, or the comparison stays open because the new copy is incomplete.
+/// The comparison with an earlier copy has one of three results: the new copy continues the history of the earlier
+/// copy, the partition has returned to an earlier state (a *rewind*), or the comparison stays *open* until a later
+/// point because the new copy is incomplete.
 struct CopyComparison {
     /// The observations that a session has made at the leaders since the previous point.
     struct Evidence {
@@ -13,7 +14,7 @@ struct CopyComparison {
         var lostBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
     }
 
-    /// The number of open comparisons of one log. Beyond this limit, the oldest earlier copies are kept.
+    /// The maximum number of open comparisons of one log. Beyond this limit, the oldest earlier copies are kept.
     private static let openCopiesMax = 16
 
     /// The earlier copies whose comparison stays open, keyed by the log that replaces them.
@@ -56,7 +57,7 @@ struct CopyComparison {
         var (undecided, lost): ([EarlierCopy], EarlierCopy?) = ([], nil)
         for var copy in old.copies(of: earlier, replacedBy: later.id, inChain: new.chain) {
             if !hasDiverged, isUnread || copy.hasOffset(in: gaps) {
-                // The timeline accounts for the offsets that the log start offset has passed.
+                // Drop the offsets below the log start offset, because the timeline records their deletion.
                 copy.offsets = copy.offsets.clamped(to: offsets.lowerBound..<Offset(.max))
                 let isContained =
                     isUnread

@@ -1,16 +1,17 @@
 internal import Model
 
-/// The observation that a partition has never had a record. A restore needs no consent for such a partition after the
-/// partition has lost its leader, because no producer can write to the partition (decision 0365).
+/// The observation that a partition has never had a record. If such a partition loses its leader, no producer can write
+/// to the partition, so a restore lacks no record and does not need `--accept-loss` (decision 0365).
 struct EmptyLog {
-    /// The longest time from the last response of the leader until the backup sees that the partition has no leader.
-    /// The limit allows for the session timeout of a broker, and for the requests that time out meanwhile.
+    /// The maximum time between the leader's last response and the metadata that shows no leader. After a longer time,
+    /// the partition may have received records. The limit allows for the session timeout of a broker, and for the
+    /// requests that time out meanwhile.
     static let unobservedTimeMax = Duration.minutes(1)
 
     /// The time at which the leader last reported the high watermark 0.
     var time: Timestamp
     private(set) var leaderEpoch: LeaderEpoch
-    /// True if the partition has had no leader since the leader of that report.
+    /// True if the leader that reported the high watermark 0 is gone, and no other leader has been elected since.
     private(set) var isOffline = false
 
     init(at time: Timestamp, leaderEpoch: LeaderEpoch) {

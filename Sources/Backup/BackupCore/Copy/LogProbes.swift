@@ -1,8 +1,9 @@
 internal import Model
 
-/// The fetches with which a copy pass examines a leader's log outside the position of the copy.
+/// The state of the probes of one log. A probe is a fetch with which a copy pass examines the leader's log at another
+/// offset than the position of the copy.
 struct LogProbes {
-    /// A fetch that follows the copy of the log in a pass.
+    /// A probe that a copy pass sends after it has copied the log up to the high watermark.
     enum Check {
         /// Compares the last batch of an earlier copy with the leader's log (decision 0468).
         case earlierCopy(EarlierCopy, lastBatch: BatchFingerprint)
@@ -31,8 +32,8 @@ struct LogProbes {
     var search: GapSearch?
 }
 
-/// The search for the first offset that a leader can serve after an offset that the leader cannot serve. The search
-/// doubles its distance until a fetch succeeds, and then bisects the remaining range.
+/// The search for the end of a gap, which is the first offset that the leader can serve again. The search doubles its
+/// distance from the start of the gap until a fetch succeeds, and then bisects the remaining range.
 struct GapSearch {
     private let start: Offset
     private let end: Offset

@@ -16,14 +16,15 @@ package struct WrittenPoint: Sendable {
         self.state = state
     }
 
-    /// The chains that have records which this point lacks because the backup could not read them. Retention keeps
-    /// these chains.
+    /// The chains that have records which this point lacks, because the backup could not read these records from the
+    /// cluster. Retention keeps these chains.
     package var neededChains: Set<Int64> {
         Set(state.unreadPartitions.values.filter { !$0.wasEmpty }.map(\.lastReadChain))
             .union(state.earlierCopies.values.joined().map(\.chain))
     }
 
-    /// Returns the earlier copies that a log of this point has not been compared with, followed by the log's own copy.
+    /// Returns the earlier copies whose comparison with a log of this point is still open, followed by the log's own
+    /// copy.
     func copies(of id: LogID) -> [EarlierCopy] {
         let own = state.cuts[id].map {
             EarlierCopy(

@@ -1,9 +1,9 @@
 internal import Bytes
 internal import Model
 
-/// The copy of a partition in an earlier restore point. A new chain copies every partition again, and a chain can
-/// also repeat the copy of one partition. The backup remembers the earlier copy until it has compared the new copy with
-/// the earlier copy, and retention keeps the chain of the earlier copy until then (decision 0468).
+/// The copy of a partition in an earlier restore point. A new chain copies every partition again, and a chain can also
+/// repeat the copy of one partition. Until the backup has compared the two copies, the state keeps this description,
+/// and retention keeps the chain of the earlier copy (decision 0468).
 struct EarlierCopy: Equatable, Sendable {
     let chain: Int64
     /// The time of the last restore point that has this copy.

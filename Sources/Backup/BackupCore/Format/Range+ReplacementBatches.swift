@@ -9,7 +9,7 @@ extension Range<Offset> {
     /// The limit on the size of a lost range, which bounds the number of empty batches.
     private static let offsetsMax: Int64 = 1 << 44
 
-    /// The text that names these offsets in a message, such as "Offsets 3 to 5 of orders-0".
+    /// Returns the text that names these offsets in a message, such as "Offsets 3 to 5 of orders-0".
     package func label(in partition: TopicPartition) -> String {
         "Offsets \(lowerBound.rawValue) to \(upperBound.rawValue - 1) of \(partition)"
     }

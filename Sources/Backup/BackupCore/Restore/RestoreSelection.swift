@@ -44,8 +44,9 @@ package struct LostRange: Sendable {
 
     /// Returns the batches that take the place of the lost offsets in a restored log.
     ///
-    /// - Parameter open: The transactions that are open before these offsets. If the offsets are too few to abort all
-    ///   of them, the transactions that are known to be still open after these offsets are not aborted.
+    /// - Parameter open: The transactions that are open before these offsets. Each abort marker needs one offset. If
+    ///   the range is too short for all markers, this method does not abort the transactions that are known to be still
+    ///   open after the range.
     package func replacementBatches(
         aborting open: [(producerID: ProducerID, epoch: Int16)], leaderEpoch: LeaderEpoch
     ) throws(BackupError) -> [SharedBytes] {

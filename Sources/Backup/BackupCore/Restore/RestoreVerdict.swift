@@ -41,7 +41,7 @@ package struct RestoreVerdict: Sendable {
         }
     }
 
-    /// The topics with all offsets of their cuts, including the missing offsets.
+    /// The topics with offset counts that still include `gaps` and `lostRanges`.
     private let wholeTopics: [Topic]
     /// The gaps in ascending order.
     package let gaps: [Gap]

@@ -3,8 +3,8 @@ package import Model
 internal import Ports
 
 extension BackupLocation {
-    /// Returns the verdict on a restore of the whole point. All commands use this method, so they give the same verdict
-    /// (decision 0470).
+    /// Returns the verdict on a restore of the whole point. All commands except the restore of single topics use this
+    /// method, so they give the same verdict (decision 0470).
     ///
     /// - Parameters:
     ///   - readsRecords: Whether to read all records of the point. Otherwise the verdict omits corrupt objects, and the

@@ -57,7 +57,8 @@ package struct BackupLocation: Sendable {
     let store: any ObjectStorage
     let codec: ObjectCodec
     package let loop: any EventLoop
-    /// The time after which a failed request is not repeated, or nil if only the number of attempts is limited.
+    /// The time from a request's first attempt after which the request is no longer retried, or nil if only the number
+    /// of attempts is limited.
     var retryTimeout: Duration?
 
     package init(_ store: any ObjectStorage, codec: ObjectCodec, loop: any EventLoop) {

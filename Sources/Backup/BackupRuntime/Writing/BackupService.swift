@@ -119,8 +119,8 @@ package final class BackupService {
         }
     }
 
-    /// Continues the search after a chain whose last state is unknown. The new chain inherits the timeline of an
-    /// earlier point of that chain, so that damage does not hide the losses that the chain has recorded.
+    /// Continues to examine `chains` after the last state of `chain` could not be loaded. The new chain inherits the
+    /// timeline of the newest loadable point of `chain`, so that the damage does not hide recorded losses.
     private func resume(
         _ chains: ArraySlice<ChainListing>, _ found: Resumption,
         afterLastPointOf chain: ChainListing

@@ -47,8 +47,9 @@ final class ChainWriter {
         self.context = context
         self.onResult = onResult
         lastStoredSequence = session.head.name.sequence
-        // A one-time backup ends with its first point, so it must skip a gap before it leaves the partition out. A
-        // continuous backup waits longer, so that a short outage of the remote storage causes no gap.
+        // A one-time backup ends with its first point, so it must skip unreadable offsets before `failureTimeout`
+        // excludes the whole partition from that point. A continuous backup waits longer, so that a short outage of the
+        // remote storage causes no gap.
         let timeout = context.configuration.failureTimeout
         self.session.gapDelay = context.configuration.onceTimeout == nil ? timeout * 2 : timeout / 2
     }
@@ -227,8 +228,8 @@ final class ChainWriter {
                 let (continued, size) = receive(&results, of: fetches)
                 if session.pendingBytes > pendingBytes { retainedBytes += size }
                 let remaining: [TopicPartition] = continued + waiting
-                // An unreadable offset either advances the search for the end of a gap, or ends the partition's
-                // fetches.
+                // An unreadable offset counts as progress, because that result advances a probe or the copy, or ends
+                // the partition's fetches.
                 let hasProgress =
                     size > 0 || remaining.count < partitions.count
                     || results.values.values.contains {
@@ -382,8 +383,8 @@ final class ChainWriter {
         }
     }
 
-    /// Watches the empty partitions until the next round. The waiting requests would delay the requests of a second
-    /// writer, so there is no watch during a new full copy.
+    /// Watches the empty partitions until the next round. The watch's long-polling Fetch requests would delay the
+    /// requests of a second writer, so there is no watch during a new full copy.
     private func watchEmptyPartitions(until deadline: Instant) {
         guard context.writerCount == 1, context.configuration.onceTimeout == nil else { return }
         source.watch(session.emptyPartitions, in: topology, until: deadline) { [self] ends in

@@ -138,7 +138,7 @@ extension SourceCluster {
     /// Reads the configs of resources with as many requests as necessary, and passes each resource's result to
     /// `receive`.
     ///
-    /// - Parameter taggedFields: The tagged fields of each request, which need version 4.
+    /// - Parameter taggedFields: The tagged fields to add to each request. A request with tagged fields uses version 4.
     package func describeConfigs(
         of resources: ArraySlice<DescribeConfigsRequest.DescribeConfigsResource>,
         from broker: RequestDestination = .any, taggedFields: [RawTaggedField] = [],

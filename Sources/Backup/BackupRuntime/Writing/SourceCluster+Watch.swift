@@ -32,7 +32,8 @@ extension SourceCluster {
                 let ends = results.values.filter { $0.value.errorCode == .none }
                     .mapValues { Offset($0.highWatermark) }
                 let empty = led.filter { ends[$0] == .zero }
-                // A leader that throttles this client responds early although nothing has changed.
+                // A leader that throttles this client responds early although nothing has changed. End the watch in
+                // that case, to avoid a busy loop.
                 guard onResponse(ends), empty.count < led.count || loop.now - start >= wait / 2
                 else { return }
                 watch(empty, in: topology, until: deadline, onResponse: onResponse)

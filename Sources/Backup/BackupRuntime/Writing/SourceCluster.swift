@@ -246,7 +246,8 @@ package final class SourceCluster {
         }
     }
 
-    /// Finds out for each partition whether its leader has the state of a transactional producer (KIP-664).
+    /// Sends DescribeProducers (KIP-664) to the leaders. The result for a partition is true if its producer state
+    /// includes a transactional producer.
     package func findTransactions(
         in partitions: [TopicPartition], of topology: ClusterTopology,
         then: @escaping (PartitionResults<Bool>) -> Void
@@ -303,7 +304,7 @@ package final class SourceCluster {
 
     /// Fetches like `fetch`, but returns each partition's part of the response unchanged.
     ///
-    /// - Parameter expectedErrors: The error codes of partitions that do not count as a failure.
+    /// - Parameter expectedErrors: The partition-level error codes that are not recorded as the failure of the results.
     package func fetchPartitions(
         _ fetches: [BackupSession.Fetch], in topology: ClusterTopology, bytesMax: Int,
         waitsForRecords: Bool, for wait: Duration = .milliseconds(500),

@@ -29,7 +29,8 @@ package struct PartitionCopy {
         package var highWatermark: Offset
         package var logStartOffset = Offset.zero
         package var lastStableOffset = Offset.none
-        /// The time at which the source read its log, which can be long before a frozen process receives the response.
+        /// The estimated time at which the source read its log. If this process was paused, that time can be long
+        /// before the arrival of the response.
         package var time: Timestamp
 
         package init(_ records: SharedBytes, highWatermark: Offset, time: Timestamp) {
@@ -80,7 +81,7 @@ package struct PartitionCopy {
     package private(set) var maxProducerID: ProducerID
     /// True if the log has records of a transaction.
     package private(set) var hasTransactions: Bool
-    /// An offset from which on the log has only transaction markers.
+    /// An offset at or after the end of the last data batch. Any batch beyond this offset is a transaction marker.
     package private(set) var dataEnd: Offset
     /// The check that must pass before a cut may include the offset gaps that the copy has read, or nil. The caller
     /// fetches and compares the records of the check, and then calls `concludeCheck()`.
@@ -239,7 +240,8 @@ package struct PartitionCopy {
 
     /// Handles an offset gap that compaction has left in the source. A tombstone or a transaction marker that was
     /// written after `caughtUpTime` stays in the source's log for `delete.retention.ms`. A copy with a smaller lag has
-    /// therefore missed no tombstone and no marker. Any other copy must start a check.
+    /// therefore missed no tombstone and no marker. A copy with a larger lag, or with a lag of `trustedLagMax` or more,
+    /// starts a `TombstoneCheck`.
     private mutating func noteGap(in response: Response, rules: GapRules, now: Timestamp) {
         check?.extendSearch(to: response.highWatermark)
         let trustedLag = min(rules.tombstoneRetention, Self.trustedLagMax)
@@ -247,7 +249,8 @@ package struct PartitionCopy {
         check = TombstoneCheck(below: position)
     }
 
-    /// Fails the copy if a transaction is still open at the source's high watermark, although the source has ended it.
+    /// Fails the copy if it has reached the source's high watermark and still has an open transaction that began below
+    /// the source's last stable offset. Compaction has then removed the marker of that transaction.
     private mutating func checkMarkers(with response: Response) {
         let stable = response.lastStableOffset
         // The last stable offset is never below the log start offset, even if an open transaction began earlier.

@@ -14,8 +14,8 @@ package struct SwitchProgress {
     /// The time for which a source topic that is not read-only must have received no record before the last cut.
     private static let quietTime = Duration.seconds(5)
 
-    /// The time since which the topics have been read-only and have received no data batch, or nil if a topic that
-    /// must be read-only is writable.
+    /// The time since which the topics have been *quiet*: read-only, and without a new data batch. The value is nil if
+    /// a topic that must be read-only is writable.
     private var quietSince: Instant?
     /// The end of the last data batch of each partition at the latest cut.
     private var dataEnds: [TopicPartition: Offset] = [:]
@@ -33,7 +33,8 @@ package struct SwitchProgress {
         }
     }
 
-    /// Returns true if the caller must read the source's log end offsets before it searches for the next cut.
+    /// Returns true if the topics have been quiet for long enough. The caller must then read the source's log end
+    /// offsets before it searches for the next cut.
     package func isQuiet(_ topics: [MirroredTopic], now: Instant) -> Bool {
         let isWritable = topics.contains(where: \.state.areProducersStopped)
         let time = isWritable ? Self.quietTime : Self.fenceSettlingTime

@@ -6,8 +6,9 @@ package import Records
 /// source (decision 0471).
 ///
 /// The check reads the local log and the source's log side by side. Compaction removes a committed value only if a
-/// later record has the same key. If the source lacks a value, and the local log has no later record with that key,
-/// the source has removed a tombstone before it was copied. The result does not depend on `delete.retention.ms`.
+/// later record has the same key. If the source lacks a value, and the local log has no later record with that key, the
+/// source has removed a tombstone before the mirror copied that tombstone. The result does not depend on
+/// `delete.retention.ms`.
 package struct TombstoneCheck {
     package enum Verdict: Equatable {
         case pending
@@ -20,14 +21,15 @@ package struct TombstoneCheck {
     package private(set) var position = Offset.zero
     /// The end of the records whose tombstones may have been missed.
     private let checkedEnd: Offset
-    /// The largest number of entries in `removed`. The check needs another pass for the further records.
+    /// The largest number of entries in `removed`. If `removed` is full, the next pass checks the remaining records.
     private let keysMax: Int
     /// The offset of each value that the source lacks and that no later local record has replaced yet, by the hash of
     /// its key.
     private var removed: [Int: Offset] = [:]
     /// The end of the records that the current pass checks.
     private var passEnd: Offset
-    /// The offset below which the source had the records that replace the values in `removed`.
+    /// The offset up to which the pass searches for later records with the keys in `removed`. It is a high watermark of
+    /// the source, so the records that caused the removal of these values lie below it.
     private var searchEnd = Offset.zero
     /// The offset of the value for which the previous pass has found no later record.
     private var suspect: Offset?
@@ -36,7 +38,8 @@ package struct TombstoneCheck {
         (checkedEnd, passEnd, self.keysMax) = (end, end, keysMax)
     }
 
-    /// Records that compaction may have moved the last record of a key up to `highWatermark`.
+    /// Extends the search to `highWatermark`, because the newest record of a compacted key can lie anywhere below that
+    /// offset.
     mutating func extendSearch(to highWatermark: Offset) {
         searchEnd = max(searchEnd, highWatermark)
     }

@@ -4,8 +4,8 @@ package import Model
 
 /// The decisions about the ACLs that follow the source (decision 0477).
 ///
-/// The applications of a topic that has failed over use this cluster, so the source no longer decides their access. The
-/// mirror removes no ACL that concerns such a topic, and creates no ACL that concerns only such topics.
+/// The applications of a topic that has failed over use this cluster, so the source's ACLs no longer control their
+/// access. The mirror removes no ACL that concerns such a topic, and creates no ACL that concerns only such topics.
 extension MirrorPlanner {
     /// Returns the ACLs of the source that concern the mirrored topics, the mirror's groups, or a transactional ID.
     package func relevantAcls(among acls: [ClusterMirrorChange.Acl]) -> [ClusterMirrorChange.Acl] {
@@ -24,8 +24,8 @@ extension MirrorPlanner {
         }
     }
 
-    /// Returns the ALLOW rules that this cluster cannot represent. The mirror omits these rules with a warning, because
-    /// the remaining rules grant less than the source's rules.
+    /// Returns the ALLOW rules that this cluster cannot represent. The mirror omits these rules with a warning. That is
+    /// safe, because omitting an ALLOW rule only removes permissions.
     package static func omittedAcls(among acls: [ClusterMirrorChange.Acl])
         -> [ClusterMirrorChange.Acl]
     {
@@ -87,7 +87,7 @@ extension MirrorPlanner {
     }
 }
 
-/// The kinds of a mirror's topics that an ACL concerns.
+/// The scope of an ACL: whether the ACL concerns topics that are still mirrored, topics that have failed over, or both.
 private struct AclScope: OptionSet {
     let rawValue: UInt8
 

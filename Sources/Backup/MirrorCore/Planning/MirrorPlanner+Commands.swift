@@ -367,7 +367,8 @@ extension MirrorPlanner {
                 }
             }
             let cause = behind.contains(topic.id) ? failure(ofOmitted: topic.state) : ""
-            // A topic in its first copy keeps no record. See `hasFailedOverUncopied`.
+            // A topic that fails over during its first copy keeps no record. The negative cut time marks that case for
+            // `hasFailedOverUncopied`.
             if next == .stopping, !topic.state.hasCut, !topic.state.isInCut,
                 topic.state.partitions.allSatisfy({ $0.endOffset == 0 && $0.sharedEndOffset == 0 })
             {

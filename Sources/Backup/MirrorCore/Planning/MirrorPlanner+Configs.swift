@@ -38,8 +38,9 @@ extension MirrorPlanner {
         return inherited.setting.kind.canonical(value) != inherited.value
     }
 
-    /// Returns the topics of a change from `store` that this cluster compacts. The cut allows the compaction of further
-    /// records, so the source's `compactionConfigs` of these topics must be read after the cut's last sweep.
+    /// Returns the compacted topics in `cut`, which is a change that `store` has returned. The cut allows the
+    /// compaction of further records, so the source's `compactionConfigs` of these topics must be read after the cut's
+    /// last sweep.
     package func compactedTopics(in cut: ClusterMirrorChange) -> [Identifier] {
         cut.topics.map(\.name).filter { name in
             let overrides = image.dictionary(of: ConfigResource(.topic, name))
@@ -49,8 +50,8 @@ extension MirrorPlanner {
         }
     }
 
-    /// Returns a change from `store` that also applies the source's configs, so that no record of the cut is compacted
-    /// under a policy that the source had replaced before it received that record.
+    /// Adds the source's configs to a change that `store` has returned. This cluster could otherwise compact a record
+    /// of the cut under a policy that the source had already replaced when the record was written.
     package func cut(
         _ cut: ClusterMirrorChange, applying configs: [Identifier: SourceTopicConfigs]
     ) -> ClusterMirrorChange {

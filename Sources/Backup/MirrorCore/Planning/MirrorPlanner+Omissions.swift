@@ -6,8 +6,8 @@ package import Model
 /// The decisions about the topics that a cut omits, and about the log start offsets while no cut can be taken
 /// (decision 0473).
 extension MirrorPlanner {
-    /// Returns the topics that a cut of `included` would omit although the operator has not paused them. A topic that
-    /// is still in its first copy is not part of the result.
+    /// Returns the topics that a cut of `included` would omit although the operator has not paused them. The result
+    /// includes every failed topic, but no topic whose first copy is still running.
     package func topics(omittedFrom included: [MirroredTopic]) -> [MirroredTopic] {
         let ids = Set(included.map(\.id))
         return mirror.topics.filter { topic in

@@ -71,8 +71,8 @@ package struct MirrorPlanner {
         return changes.isEmpty ? nil : change(cancellingSwitchAfterFailure(changes))
     }
 
-    /// Returns `changes`, and cancels the switch of all topics if one of the changes fails a topic of that switch. The
-    /// clients could otherwise write the other topics only in this cluster, and the failed topic only in the source.
+    /// Returns `changes`, and cancels the switch of all topics if one of the changes fails a topic of that switch.
+    /// Otherwise the failed topic would stay in the source, while the other topics would move to this cluster.
     private func cancellingSwitchAfterFailure(_ changes: [TopicChange]) -> [TopicChange] {
         let failed = Set(
             changes.filter { MirroredTopicState(configValues: [$0.state.base64])?.phase == .failed }
@@ -249,8 +249,8 @@ package struct MirrorPlanner {
         }
     }
 
-    /// Returns a problem for each source topic that has the read-only configs of a switch, although this mirror will
-    /// not restore its configs. The topic's state may have been deleted during the switch.
+    /// Returns a problem for each source topic that has the read-only configs of a switch, although this mirror has no
+    /// former configs to restore. That happens if the mirrored topic's state was deleted during the switch.
     package func problems(withFencesOf configs: [Identifier: SourceTopicConfigs]) -> [String] {
         mirror.topics.filter {
             $0.state.phase == .mirroring && $0.state.replacedConfigs.isEmpty
