@@ -28,7 +28,7 @@ public protocol TLSContext: AnyObject, Sendable {
     /// certificate.
     var expiresAt: Timestamp? { get }
 
-    /// The latest start of validity among the same certificates, or nil without a certificate.
+    /// The latest start of validity among the certificates that `expiresAt` covers, or nil without a certificate.
     var validFrom: Timestamp? { get }
 
     /// Warnings about TLS settings that are unsupported and therefore ignored.

@@ -8,8 +8,8 @@ public import Model
 ///                                       switching ─► stopping ─► stopped
 ///
 /// A new topic starts in `mirroring`, an existing empty topic in `logTruncation`, and a failback in `logAlignment`. A
-/// topic that is being aligned or copied can enter `failed`, and returns when it is resumed. A failed topic can also be
-/// paused. Every phase before `stopping` can change to `stopping`.
+/// topic that is being aligned or copied can enter `failed`, and leaves that phase when it is resumed. A failed topic
+/// can also be paused. Every phase before `stopping` can change to `stopping`.
 public enum MirrorPhase: Int8, CaseIterable, Sendable {
     /// The leaders search for the end of the records that they share with the source. No record is removed yet.
     case logAlignment = 1

@@ -44,7 +44,8 @@ struct RemoteSegmentScanner: Sendable {
         indexEntries[0] = nil
     }
 
-    /// Checks the next bytes of the segment. The scanner keeps at most one batch header, so the bytes may end anywhere.
+    /// Checks the next bytes of the segment. The bytes may end anywhere, even inside a batch or its header. The scanner
+    /// buffers at most one batch header between calls.
     mutating func scan(_ bytes: SharedBytes) throws(Damage) {
         var index = 0
         while index < bytes.count {

@@ -13,13 +13,14 @@ public struct DescribedSegment: Sendable {
 
 /// The methods that confirm the end offset in a manifest, which has no checksum (decision 0466).
 extension RemoteStorageManager {
-    /// The sizes in bytes of the first and of the largest request with which the last batch of a segment is searched.
+    /// The sizes in bytes of the first request and the largest request in the search for a segment's last batch.
     private static let headerSearchBytes = (first: 8 << 10, largest: 8 << 20)
 
     /// Derives the metadata of a listed segment, as `readMetadata` does, and confirms its end offset.
     ///
-    /// Another segment that starts at the next offset confirms the end offset. Otherwise this method reads the header
-    /// of the last batch. If that batch ends at another offset, the result has the offset of the batch.
+    /// The end offset counts as confirmed if another segment starts at the next offset. Otherwise this method reads the
+    /// header of the last batch. If that batch ends at another offset, the result has the batch's last offset and
+    /// reports the manifest as damaged.
     public func describe(
         _ segment: ListedSegment, completion: @escaping Completion<DescribedSegment>
     ) {
@@ -31,7 +32,7 @@ extension RemoteStorageManager {
                 switch result {
                 case .success(let last):
                     completion(.success(describe(stated, named: segment.name, endingAt: last)))
-                // Without the key, the records cannot be checked. Every read of the segment reports the missing key.
+                // The check needs the encryption key. Every read of the segment reports the missing key.
                 case .failure(.encryption):
                     completion(.success(DescribedSegment(metadata: stated, damage: nil)))
                 case .failure(let error) where error.isDamage:

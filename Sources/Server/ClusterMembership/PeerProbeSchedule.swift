@@ -87,7 +87,7 @@ struct PeerProbeSchedule {
     }
 
     /// The peers for which no probe has succeeded within the timeout, sorted by ID. Unlike `results`, this list omits a
-    /// peer after its first successful probe.
+    /// peer as soon as one probe has succeeded again.
     var failingPeers: [BrokerID] {
         states.filter { $1.failingTicks ?? 0 >= timeoutTicks }.map(\.key.id).sorted()
     }

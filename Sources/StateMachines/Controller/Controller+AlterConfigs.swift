@@ -230,7 +230,7 @@ extension Controller {
         } catch {
             throw ControllerError(.invalidConfig, error.description)
         }
-        // The controller adds the configs with deleted topics itself, and they must not block other changes.
+        // The configs of `DeletedTieredTopics` do not count toward the limit, because the controller adds them itself.
         let stored = image.config(of: resource).keys.count(where: DeletedTieredTopics.isConfig)
         guard wanted.count - stored <= Self.configsPerResourceMax else {
             throw ControllerError(

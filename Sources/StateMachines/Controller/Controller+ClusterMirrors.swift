@@ -177,8 +177,8 @@ extension Controller {
         for entry in entries { _ = attempt([entry]) }
     }
 
-    /// Rejects a client's change of a config that a mirrored topic takes from its source. Until the mirror reverted
-    /// such a change, compaction could remove records that the source keeps.
+    /// Rejects a client's change of a config that a mirrored topic takes from its source. Otherwise compaction could
+    /// remove records that the source keeps, before the mirror has reverted the change.
     func checkFollowedConfigs(of resource: ConfigResource, in draft: MetadataDraft)
         throws(ControllerError)
     {

@@ -105,7 +105,8 @@ extension GroupCoordinatorShard {
         let id = draft.group.id
         let before = draft.group.members[member.id]
         if member != before { draft.add(ConsumerGroupRecordFactory.memberRecord(id, member)) }
-        // A new member that only has an unresolved regex cannot receive partitions. The resolution bumps the epoch.
+        // A new member that subscribes only to an unresolved regex cannot receive partitions yet. The group epoch is
+        // therefore bumped only when the regex has been resolved.
         let awaitsResolution =
             member.topics.isEmpty && member.pattern.map { draft.group.patterns[$0] == nil } == true
         let hasChanged =

@@ -73,7 +73,8 @@ public struct JournalState: Sendable {
         let growth: Int
     }
 
-    /// The header that is on disk. Only `initializedBytes` can be newer, until the next write has been synced.
+    /// The header that is on disk. After the file has grown, `initializedBytes` exceeds the value on disk until the
+    /// next write has been synced.
     public private(set) var header: JournalHeader
     /// The size in bytes of the largest commit that `submit` accepts. Such a commit fills a group.
     public let commitBytesMax: Int

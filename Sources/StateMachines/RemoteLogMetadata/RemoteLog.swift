@@ -63,7 +63,7 @@ public struct RemoteLog: Sendable {
         longestPart(at: offset) { !list.isWithdrawn($0) && !list.isDamaged($0) }
     }
 
-    /// Returns the damaged segments that hold the only copy of retained records that this replica can read.
+    /// Returns the damaged segments with retained records that neither the local log nor an intact segment has.
     public func damagedSegments() -> [RemoteSegmentMetadata] {
         guard list.segments.contains(where: list.isDamaged) else { return [] }
         return parts().map(\.segment).filter(list.isDamaged)

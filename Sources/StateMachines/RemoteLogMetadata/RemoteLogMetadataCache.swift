@@ -166,7 +166,8 @@ public struct RemoteSegmentList: Sendable {
         isDamaged(segment) && finishedSegments(containing: segment.endOffset).count > 1
     }
 
-    /// Records a condition. Only an unknown segment can be foreign, and only a known segment can be damaged.
+    /// Records a condition. Returns false if the record is invalid: only a segment that is not in `segments` can be
+    /// foreign, and only a segment in `segments` can have any other condition.
     fileprivate mutating func recordCondition(encodedIn bytes: SharedBytes) -> Bool {
         guard let (id, condition) = SegmentCondition.decode(bytes),
             (index(of: id) == nil) == (condition == .foreign)

@@ -13,8 +13,9 @@ internal import WireMessages
 ///     topic.write([(key, value)]) { error in topic.readToEnd { error in … } }
 ///
 /// The reader returns only committed records, so `readToEnd` also waits for the transactions that are open. While the
-/// topic is deleted, and permanently after it was created again, all operations fail with `deletion`. The same applies
-/// after a truncation has removed records that were already received, unless the owner sets `discardState`.
+/// topic is deleted, and permanently after it was created again, all operations fail with `deletion`. They also fail
+/// permanently after a truncation has removed records that were already received, unless the owner has set
+/// `discardState`.
 public final class CompactedTopic {
     public typealias Completion = (ClientError?) -> Void
     /// The receiver of records. A null key is passed as an empty key.

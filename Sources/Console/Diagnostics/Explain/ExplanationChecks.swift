@@ -25,7 +25,8 @@ enum ExplanationChecks {
         var examined = Set(evidence.partitions.map(\.id))
         let hosts = Set(evidence.partitions.flatMap(\.state.replicas))
         if let coordinator = evidence.last.group?.coordinator {
-            // Any partition of __consumer_offsets on the coordinator may be the partition that stores the group.
+            // Include every failing partition of __consumer_offsets on the coordinator, because any of these partitions
+            // may store the group.
             let failing = observed.observedNodes.filter { $0.id == coordinator }
                 .flatMap(\.failingRequests).map(\.partition)
             examined.formUnion(failing.filter { $0.topic == "__consumer_offsets" })

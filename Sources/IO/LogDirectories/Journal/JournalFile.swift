@@ -93,7 +93,8 @@ public struct JournalFile: Sendable {
     /// Durably writes the header of an empty journal, and removes the ring. The caller must have replayed the live
     /// groups and synced the segments.
     mutating func reset(to empty: JournalHeader, on fileSystem: any FileSystem) throws(FileError) {
-        // The header changes first, because a file that is shorter than its header states counts as damaged.
+        // Write the header first, because the journal counts as damaged if the file is shorter than the size in its
+        // header.
         try file.write([nextHeaderBlock(empty)], at: 0)
         try sync()
         if try file.size() > JournalHeader.blockSize {

@@ -143,7 +143,7 @@ extension PartitionLog {
             }
     }
 
-    /// The end of the last batch that this log has copied from another log with an offset gap before it or inside it.
+    /// The end offset of the last batch that was copied from another log and that follows or contains an offset gap.
     public var copiedGapEnd: Offset { local.manifest.head.gapEnd }
 
     /// True if the log has an offset gap, or has batches that this broker has not verified.

@@ -209,7 +209,8 @@ extension Segment {
         if let entry = timeIndex.last {
             guard try !matchesBatch(entry) else { return }
         } else {
-            // The two indexes receive their entries together, unless the batches have no timestamps.
+            // The time index and the offset index receive their entries together. An empty time index is therefore
+            // correct if the offset index is empty too, or if the batches have no timestamps.
             guard offsetIndex.last != nil, try header(at: 0)?.maxTimestamp ?? .none > Timestamp(0)
             else { return }
         }
@@ -220,7 +221,7 @@ extension Segment {
             updateMaxTimestamp(of: header)
             scanner.skip(header)
         }
-        // A corrupt batch, or a batch after it, may have the indexed timestamp.
+        // If the scan has stopped at a corrupt batch, one of the unread batches may have the indexed timestamp.
         if scanner.position < size { maxTimestamp = max(maxTimestamp, indexed) }
     }
 

@@ -72,7 +72,8 @@ public struct SchemaStore: Sendable {
     /// The number of subjects, including soft-deleted subjects.
     public var subjectCount: Int { subjects.count }
 
-    /// Discards the effects of all records. The revision increases, so that no earlier decision counts as current.
+    /// Discards the effects of all records. The revision increases, so that a pending change that was validated against
+    /// the earlier contents is validated again.
     mutating func removeAll() {
         let next = revision + 1
         self = SchemaStore()

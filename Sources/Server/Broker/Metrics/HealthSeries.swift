@@ -79,7 +79,7 @@ final class HealthSeries {
         let own = NodeObservations(of: node, storage, observed, on: loop)
         var cluster = ClusterObservations(
             of: node, own, view, includesMetadata: view?.hasCurrentMetadata == true, at: loop.now)
-        // A lasting stall is a finding of its own, which names the cause.
+        // Omit this failure during a stall, because the separate finding about the stall names the cause.
         if view == nil || observed.count < shards.count, own.stall == nil {
             cluster.topicsFailure = "an event loop did not respond"
         }

@@ -68,7 +68,7 @@ package struct ShardObservations: Sendable {
     let logBytes: Int64
     let tieredPartitions: [TieredPartitionStatus]
     let mirrors: [MirrorObservation]
-    /// The current values, including dynamic configs. They are the same on every loop.
+    /// The current values of the configs in `BrokerObservation.replicaSettingNames`, including dynamic overrides.
     let replicaSettings: [String: Int]
 
     package init(of shard: Shard) {

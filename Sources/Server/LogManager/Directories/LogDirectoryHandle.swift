@@ -175,7 +175,8 @@ package final class LogDirectoryHandle: Sendable {
     /// Takes the directory offline after an I/O error. Every component of a running broker reports its failures here,
     /// on any thread. Only the first failure has an effect.
     ///
-    /// - Parameter shard: Any shard. It takes the replicas of all shards offline, and informs the controller.
+    /// - Parameter shard: Any shard. That shard makes all shards take the directory's replicas offline, and reports
+    ///   the failure to the controller.
     package func fail(
         _ cause: LogError, in partition: TopicPartition? = nil, log: Log,
         notifying shard: LoopBound<any LogMaintainer>

@@ -106,7 +106,8 @@ package final class DiskSpaceMonitor: Sendable {
     // MARK: Measuring
 
     /// Measures the directories now, for a request that reports their space. Calls `done` on `loop` when all
-    /// directories have been measured or the time is up.
+    /// directories have been measured or `refreshTimeout` has passed. A directory whose measurement is already pending
+    /// is skipped.
     package static func refresh(
         _ directories: [LogDirectoryHandle], of node: Node, on loop: any EventLoop,
         then done: @escaping () -> Void

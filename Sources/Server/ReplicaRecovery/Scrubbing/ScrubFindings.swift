@@ -23,7 +23,7 @@ final class ScrubFindings {
     private unowned let replicaManager: ReplicaManager
     private let context: ShardContext
     private let metrics: ScrubMetrics
-    /// The offset after the segment of each finding.
+    /// For each finding, the end offset (exclusive) of its segment.
     private var segmentEnds: [Finding: Offset] = [:]
     private var isExpiryCheckScheduled = false
 
@@ -33,7 +33,7 @@ final class ScrubFindings {
         context = replicaManager.context
     }
 
-    /// Adds a finding. Returns true if the finding is new, so that the caller must log it.
+    /// Adds a finding. Returns true if the finding is new, in which case the caller must log it.
     func add(_ kind: Kind, to segment: LogScrubber.SegmentKey, endingAt end: Offset) -> Bool {
         defer { findingsChanged() }
         return segmentEnds.updateValue(end, forKey: Finding(kind: kind, segment: segment)) == nil
@@ -52,8 +52,8 @@ final class ScrubFindings {
         findingsChanged()
     }
 
-    /// Updates the gauges, and checks periodically whether the segments still exist. The periodic check covers every
-    /// way in which a segment can disappear: retention, tiering, truncation and the removal of the replica.
+    /// Updates the gauges, and checks periodically whether the segments still exist. The periodic check finds the
+    /// segments that retention, tiering, a truncation or the removal of the replica has deleted.
     private func findingsChanged() {
         metrics.setCorruptSegments(segmentEnds.keys.count { $0.kind == .corrupt })
         metrics.setDifferingSegments(segmentEnds.keys.count { $0.kind == .differing })

@@ -141,16 +141,17 @@ extension Partition {
         return isMirrored || precedesFailover ? offset : max(offset, log.logStartOffset)
     }
 
-    /// Returns true if the log may have been copied from a replica whose compaction had passed `offset`. Such a copy
-    /// does not show how far the compaction had come, so every copied gap counts if data batches follow `offset`.
+    /// Returns true if the log may have been copied from a replica whose compaction had passed `offset`. The copy does
+    /// not show up to which offset that replica had compacted its log. If data batches follow `offset`, any copied
+    /// offset gap therefore counts as a sign of such a compaction.
     private func mayHaveCopiedCompaction(beyond offset: Offset) -> Bool {
         log.isCompacted(from: offset)
             || settings.cleaning != nil && log.copiedGapEnd > log.logStartOffset
                 && !hasOnlyMarkers(from: offset)
     }
 
-    /// Returns the impact of removing the committed batches from `offset` on. A switch removes only the markers of
-    /// transactions that have no records, and therefore loses nothing.
+    /// Returns the impact of removing the committed batches from `offset` on. The switch of a cluster mirror removes
+    /// only the markers of transactions that have no records, and therefore loses no data.
     func impactOfRemovingCommitted(from offset: Offset) -> SetAsideImpact {
         (isMirrored || precedesFailover) && hasOnlyMarkers(from: offset) ? .noLoss : .committed
     }

@@ -43,7 +43,8 @@ package final class ReplicaLifecycleManager {
     }
 
     /// Removes replicas that the image does not assign to this broker. The files of an unknown topic are kept as stray
-    /// logs, unless the broker has replayed the topic's deletion, because the metadata may have lost that topic.
+    /// logs, because the metadata may have lost that topic. The exception is a topic whose deletion the broker has
+    /// replayed.
     package func reconcile() {
         mustReconcile = false
         for partition in replicaManager.partitionsInOrder {

@@ -103,8 +103,8 @@ package final class RequestMonitor: Sendable {
         }
     }
 
-    /// Records that the quota with this name delays a client's next request by `length`. The monitor logs a throttle
-    /// that blocks the client at once, and shorter throttles if they keep recurring.
+    /// Records that the quota with this name delays a client's next request by `length`. The monitor immediately logs a
+    /// throttle of at least `blockingThrottleTime`. It logs shorter throttles only if they keep recurring.
     func clientThrottled(_ request: Request, for length: Duration, by quota: String) {
         let (api, event) = (request.header.apiKey, "clientThrottled")
         func cause() -> String {

@@ -37,7 +37,7 @@ public final class NodeHealth: Sendable {
         var ownAddressFailure: String?
         var hasServedClient = false
         var unreachablePeers: [UnreachablePeer.Listener: [UnreachablePeer]] = [:]
-        /// The time at which a data loop first found another loop blocked, and whether it has logged that finding.
+        /// The time at which a data loop first found another loop blocked, and whether the blockage has been logged.
         var blockage: (since: Instant, isLogged: Bool)?
     }
 
@@ -49,7 +49,7 @@ public final class NodeHealth: Sendable {
     /// The maximum number of unusable logs that `servingProblem` names.
     private static let unusableLogExamplesMax = 3
 
-    /// How long a loop must still appear blocked before the blockage is logged.
+    /// The time between the detection of a blocked loop and the log entry, during which the loop must stay blocked.
     private static let blockageConfirmation = Duration.seconds(2)
 
     private let metadataDirectory: String
@@ -162,7 +162,7 @@ public final class NodeHealth: Sendable {
             return (now - (state.metadataLoopRan ?? now), now - oldest)
         }
         guard max(metadataDelay, dataDelay) > limit else { return nil }
-        // The loops write to the logs themselves, so a frozen file system blocks a loop instead of a sync.
+        // The loops write to the logs themselves, so a frozen file system can block a loop although no sync is overdue.
         return metadataDelay > limit
             ? "the event loop that writes to \(metadataDirectory) has been blocked for "
                 + "\(metadataDelay.components.seconds) s, usually because that disk is stalled"

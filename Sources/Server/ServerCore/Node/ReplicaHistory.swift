@@ -18,7 +18,8 @@ public final class ReplicaHistory: Sendable {
     private let topics = Mutex<[TopicID: [Int32: Leadership]]>([:])
     /// The topics that had a replica on this broker when the replayed metadata deleted them.
     private let deletedTopics = Mutex<Set<TopicID>>([])
-    /// The maximum size of `deletedTopics`. A broker that has missed further deletions keeps those logs as stray logs.
+    /// The maximum size of `deletedTopics`. Further deletions are not recorded, so a log that remains of such a topic
+    /// is kept as a stray log.
     private static let deletedTopicsMax = 100_000
     /// The offset of the quorum recovery that `topics` starts from, or nil if the quorum was never recovered.
     private let recoveryOffset = Mutex<Offset?>(nil)

@@ -240,7 +240,7 @@ final class RemoteReadCache: Sendable {
     }
 
     /// Returns the first of `ranges` that is downloaded or being downloaded. If there is no such range, returns the
-    /// first range whose failure readers still receive, or nil.
+    /// first range for which the cache still holds a recent failure, or nil.
     func firstEntry(among ranges: [Range<Int>], of segment: UUID, now: Instant) -> Range<Int>? {
         state.withLock { state in
             var failed: Range<Int>?

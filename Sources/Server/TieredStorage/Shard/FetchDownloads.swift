@@ -1,12 +1,13 @@
 internal import Model
 
-/// The bytes that the readers of one topic have recently read up to the end of their partitions' remote records.
+/// A count of the bytes that were delivered to those readers of one topic that have recently reached the end of their
+/// partitions' remote records.
 ///
-/// A partition whose remote records are finished no longer counts toward the budget of its fetch. A fast consumer of
-/// many small partitions would therefore never get more than the initial budget.
+/// A partition that has delivered all its remote records no longer adds to the download budget of its fetch. Without
+/// this count, a fast consumer of many small partitions would never get more than the initial budget.
 struct FinishedReads {
     /// The time for which the bytes count after the latest reader has finished. The time is short, because the broker
-    /// cannot tell which consumer has read the bytes.
+    /// cannot determine which consumer has read the bytes.
     private static let lifetime = Duration.seconds(2)
 
     private var bytes = 0
@@ -43,7 +44,7 @@ final class FetchDownloads {
     var readAheads: [ReadAhead] = []
     /// True if a read has returned records, or will be repeated after a download or a delay.
     var isProgressing = false
-    /// The largest value of `FinishedReads` among the topics of the fetch.
+    /// The largest byte count of `FinishedReads` among the topics of the fetch.
     var finishedBytes = 0
     private let initialBudget: Int
     private var deliveredBytes = 0

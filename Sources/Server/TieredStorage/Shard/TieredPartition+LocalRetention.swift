@@ -114,7 +114,7 @@ extension TieredPartition {
                     applyLocalRetention()
                 }
             }
-            // The store is available again, so a full disk must wait for the following verifications.
+            // The store is available again, so even a replica on a full disk must wait for the next verifications.
             confirming.failure = nil
             deleteLocalSegments(below: part.offsets.upperBound)
             confirmObjects(from: part.offsets.upperBound, below: end)

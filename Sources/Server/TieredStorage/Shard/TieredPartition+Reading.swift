@@ -52,7 +52,7 @@ extension TieredPartition {
     /// The maximum number of segments that read-ahead covers.
     private static let readAheadSegmentsMax = 16
 
-    /// Reads cached records, and adds the downloads that the reader needs next to `downloads`.
+    /// Reads cached records, and requests the reader's next downloads from `downloads`.
     func read(_ request: RemoteReadRequest, requesting downloads: FetchDownloads)
         -> RemoteReadResult
     {
@@ -81,7 +81,7 @@ extension TieredPartition {
         }
     }
 
-    /// Adds the reader that requests `offset` next to the budget of its fetch.
+    /// Adds a reader to the budget of its fetch. `offset` is the start of the reader's next read.
     private func addReader(at offset: Offset, to downloads: FetchDownloads) {
         let (topic, now) = (name.key.topicID, context.loop.now)
         if let cursor = knownCursor(for: offset) {
@@ -248,9 +248,11 @@ extension TieredPartition {
         return records
     }
 
-    /// Returns the cursor of the reader that requests `offset`, or nil if the reader is new or has moved.
+    /// Returns the cursor of the reader that requests `offset`, or nil if the reader is new or has changed its
+    /// position.
     ///
-    /// A response that exceeds its size limit loses some batches. The reader then continues within the latest read.
+    /// If a fetch response exceeds its size limit, the broker omits some of the batches that were read. The reader then
+    /// requests an offset inside the range of `latestRead`.
     private func knownCursor(for offset: Offset) -> SegmentCursor? {
         if let known = cursors[offset] { return known }
         guard let latestRead, latestRead.offsets.contains(offset),

@@ -52,7 +52,8 @@ extension TieredPartition {
         let list = remoteLog().list
         if condition == .intact, unreadableSegment?.id == segment.id {
             unreadableSegment = nil
-            // Without recorded damage, the read failure can have a cause that the verification does not check.
+            // Clear the read failure only if damage was recorded. Any other read failure can have a cause that the
+            // verification does not check.
             if list.isDamaged(segment) { readFailure = nil }
         }
         // Retention may have deleted the segment during the verification.
@@ -65,7 +66,8 @@ extension TieredPartition {
                 [condition.change(of: segment.id)], of: name, in: context, then: then)
         }
         guard role != .leader else { return append(nil) }
-        // A follower whose settings name a wrong bucket would report every segment as missing.
+        // A follower whose settings name a wrong bucket would report every segment as missing, so a follower first
+        // confirms that its cluster owns the bucket.
         service.ownership.confirm(mayClaim: false, in: context, append)
     }
 

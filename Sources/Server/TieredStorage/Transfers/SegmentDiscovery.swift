@@ -82,7 +82,7 @@ final class SegmentDiscovery {
 
     private func finish(_ failure: RemoteLogFailure?) { completion.take()?(failure) }
 
-    /// Lets the replica lead without the search, and logs the risk.
+    /// Lets the replica lead without searching the bucket for unindexed segments, and logs the risk.
     private func skip(because cause: String) {
         let consequence =
             "The replica leads without comparing its log with the bucket. If its log and "
@@ -127,9 +127,9 @@ final class SegmentDiscovery {
     }
 
     private func indexUnknownSegments(of inventory: BucketInventory) {
-        // The owner of the bucket determines which segments can be this cluster's own segments.
+        // Read the owner object first, because an unknown segment may belong to another cluster that owns the bucket.
         service.ownership.confirm(mayClaim: false, in: context) { [self] failure in
-            // A denial or a missing owner object is a result, but an outage leaves the owner unknown.
+            // Continue after a denial or without an owner object. Stop after an outage, which leaves the owner unknown.
             guard failure?.cause != .store(.unavailable), failure?.cause != .store(.tooManyRequests)
             else { return finish(failure) }
             let list = list

@@ -40,7 +40,7 @@ final class ClusterChanges: SwarmPart {
     var workloads: [Workload] { volatileTopic.map { [$0] } ?? [] }
 
     func start() {
-        // Without a throttle, a move between log directories ends within milliseconds and rarely meets another event.
+        // Without a throttle, a move between log directories ends within milliseconds and rarely overlaps a fault.
         if selection.has(.directoryMoves), !cluster.isChosen(oneIn: 3) {
             let rate = selection.has(.largeRecords) ? 128 << 10 : 16 << 10
             admin.configureCluster("replica.alter.log.dirs.io.max.bytes.per.second", "\(rate)")

@@ -368,8 +368,9 @@ final class FaultInjector {
 
     // MARK: Healing
 
-    /// Starts a node after `delay`, unless the fault injection has ended or is suspended by then. `end` has started the
-    /// node in that case, and an episode may have stopped the node again and rely on its absence.
+    /// Starts a node after `delay`, unless the fault injection has ended or is suspended by then. In that case `end`
+    /// has already started the node. An episode may have stopped the node since then, and relies on the node staying
+    /// down.
     func start(_ node: SimulatedNode, after delay: Duration) {
         cluster.time.schedule(after: delay) { [weak self] in
             if self?.isOver == false { node.start() }

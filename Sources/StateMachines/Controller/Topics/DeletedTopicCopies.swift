@@ -87,8 +87,9 @@ struct DeletedTopicCopies {
             (copy.startOffset, identical.count == replicas.count ? 0 : copy.highWatermark)
         }
         let leader = identical.max(by: { rank($0.copy) < rank($1.copy) }) ?? longest
-        // Such a copy must not be in the ISR either, because it could then lead after a failure. A replica that was in
-        // sync at the deletion has applied every acknowledged request, and only retention can make its start differ.
+        // A copy that has missed a DeleteRecords request must not be in the ISR either, because it could lead after a
+        // failure. A replica that was in sync when the topic was deleted has applied every acknowledged request, so its
+        // log start offset can differ only because of retention.
         let isr = identical.filter {
             complete.contains($0.broker) || $0.copy.startOffset == leader.copy.startOffset
         }

@@ -30,8 +30,8 @@ struct ConsumerGroup: ReconcilingGroup {
     typealias RecordFactory = ConsumerGroupRecordFactory
 
     let id: Identifier
-    /// The group epoch. As in Kafka, a new group has epoch 1 with an empty target assignment, so that a member that
-    /// waits for its first assignment never receives epoch 0, which means that it must join.
+    /// The group epoch. As in Kafka, a new group has epoch 1 with an empty target assignment. A member that waits for
+    /// its first assignment thus never receives epoch 0, which is reserved for joining the group.
     var epoch: Int32 = 1
     /// The hash of the subscribed topics' metadata at this epoch.
     var metadataHash: Int64 = 0

@@ -199,11 +199,12 @@ extension ClusterObservations {
     }
 
     /// Reports the stalled nodes that `brokerProblemFindings` cannot report: the dedicated controllers, and a broker
-    /// whose own metrics cannot read its metadata because of the stall.
+    /// that evaluates its own health for the metrics but cannot read its metadata because of the stall.
     var stallFindings: [HealthFinding] {
         observedNodes.compactMap { node in
             guard let stall = node.stall, broker(node.id) == nil else { return nil }
-            // Clients are affected only if the quorum loses its majority, which is a finding of its own.
+            // A stalled controller causes only a warning. It affects clients only if the quorum loses its majority, and
+            // a separate finding reports that loss.
             let role = node.isBroker ? "Broker" : "Controller"
             return HealthFinding(
                 node.isBroker ? .error : .warning,

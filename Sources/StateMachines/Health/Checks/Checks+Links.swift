@@ -12,7 +12,7 @@ struct BrokenLink {
 
 /// The checks of the connections between the nodes (decision 0458).
 extension ClusterObservations {
-    /// The uptime below which failed probes of a node are ignored, because they may precede the node's start.
+    /// The uptime below which failed probes to a node are ignored, because they may have failed before it started.
     private static let probedUptimeMin = Duration.seconds(10)
 
     private func brokenLinks(to listener: UnreachablePeer.Listener) -> [BrokenLink] {

@@ -75,8 +75,8 @@ extension ClusterObservations {
         ]
     }
 
-    /// Returns the remedies for a lost quorum. A recovery is not offered if the observations show another cause that
-    /// leaves the metadata intact.
+    /// Returns the remedies for a lost quorum. The remedies omit the quorum recovery if invalid certificates, stalls or
+    /// broken links explain the loss, because these causes leave the metadata intact.
     private func remedies(
         forQuorumLoss absent: Set<BrokerID>, stalled: Set<BrokerID>, brokenLinks: [BrokenLink]
     ) -> [Remedy] {

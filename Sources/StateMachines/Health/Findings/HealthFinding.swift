@@ -87,8 +87,8 @@ public struct HealthFinding: Hashable, Sendable {
         return finding
     }
 
-    /// Returns the finding with other remedies and a sentence that blames the cluster. The finding must describe an
-    /// application's lack of progress that an error of the cluster can cause.
+    /// Returns a copy of the finding that names the cluster's errors as a possible cause, and whose only remedy is to
+    /// fix these errors first. Use this method only for findings about an application's lack of progress.
     package func attributedToCluster() -> HealthFinding {
         HealthFinding(
             severity, id: check,

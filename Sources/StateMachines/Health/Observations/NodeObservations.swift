@@ -15,7 +15,7 @@ package struct NodeObservations: Hashable, Sendable {
         package let listener: String
         /// The earliest expiry among the listener's certificate and the certificates that have signed it.
         package let expiresAt: Timestamp
-        /// The latest start of validity among the same certificates, or nil if that time is unknown.
+        /// The latest start of validity among the certificates that `expiresAt` covers, or nil if it is unknown.
         package let validFrom: Timestamp?
 
         package init(listener: String, expiresAt: Timestamp, validFrom: Timestamp? = nil) {
@@ -47,7 +47,8 @@ package struct NodeObservations: Hashable, Sendable {
     package var isKafka = false
     /// The node's wall-clock time.
     package var now: Timestamp
-    /// The time for which the node has been running. The default stands for a node whose uptime is unknown.
+    /// The time for which the node has been running. If the uptime is unknown, the default value keeps the node from
+    /// counting as recently started.
     package var uptime = Duration.hours(1)
     /// The stalled disk or the blocked event loop that keeps the node from working, or nil.
     package var stall: String?
@@ -72,7 +73,7 @@ package struct NodeObservations: Hashable, Sendable {
     package init(id: BrokerID, now: Timestamp) { (self.id, self.now) = (id, now) }
 }
 
-/// Another node to which a node's new connections have been failing for several seconds.
+/// A peer to which the reporting node has been unable to open new connections for several seconds.
 package struct UnreachablePeer: Hashable, Sendable {
     package enum Listener: String, CaseIterable, Sendable {
         /// The inter-broker listener, which the other brokers probe.
@@ -159,7 +160,7 @@ package struct FailingService: Hashable, Sendable {
         case memoryLimit = "memory-limit"
         /// The broker responds that a coordinator is unavailable or is still loading.
         case coordinator
-        /// A quota blocks a client for a long time. The duration is the throttle time.
+        /// A quota blocks a client for a long time. `duration` is the throttle time.
         case quota
     }
 

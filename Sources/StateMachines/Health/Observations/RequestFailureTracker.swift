@@ -29,7 +29,7 @@ package struct RequestFailureTracker: Sendable {
 
     private var streaks: [Key: Streak] = [:]
     private var serviceStreaks: [FailingService.Kind: Streak] = [:]
-    /// The blocking throttle that ends last.
+    /// Among the recorded throttles of at least `blockingThrottleTime`, the throttle that ends last.
     private var throttle: (end: Instant, failure: FailingService)?
     /// For each event loop index, the high watermarks of the partitions that the loop leads and that have uncommitted
     /// records.
@@ -70,8 +70,8 @@ package struct RequestFailureTracker: Sendable {
     /// Discards the recorded throttle, because its quota may no longer exist.
     package mutating func quotasChanged() { throttle = nil }
 
-    /// Returns the streaks of rejected connections and of coordinator errors, and the blocking throttle, that are still
-    /// in progress.
+    /// Returns the failures that are still in progress: the streaks of rejected connections and of coordinator errors,
+    /// and the throttle that blocks a client.
     package func failingServices(at now: Instant) -> [FailingService] {
         let throttled = throttle.flatMap { now < $0.end ? [$0.failure] : nil } ?? []
         let failing: [FailingService] = FailingService.Kind.allCases.compactMap { kind in

@@ -98,7 +98,8 @@ extension ShareCoordinatorShard {
     }
 
     /// Discards the delivery state from `end` on, because the partition's log is truncated there and receives other
-    /// records at these offsets. The leaders before `leaderEpoch` are fenced, because they have the removed records.
+    /// records at these offsets. Partition leaders with an epoch below `leaderEpoch` are fenced, because their delivery
+    /// state refers to the removed records.
     public func truncate(
         _ key: ShareStateKey, at end: Offset, leaderEpoch: LeaderEpoch, _ ticket: RequestTicket,
         time: Timestamp

@@ -9,14 +9,14 @@ internal import ToolKit
 /// The step of a take-over that protects this cluster's records from the segments of the former owner (decision 0466).
 ///
 /// Two clusters that continue the same state of a bucket can use the same offsets and leader epochs for different
-/// records. A restarted leader would take the other cluster's segments for its own lost uploads.
+/// records. A restarted leader would mistake the other cluster's segments for its own lost uploads.
 struct ForeignSegments {
     let bucket: Bucket
     let admin: Admin
     let client: ClientConfiguration
     let host: ToolContext
 
-    /// Records the segments as foreign that this cluster has not indexed, and that could replace its records. The
+    /// Records a segment as foreign if this cluster has not indexed it and it could replace this cluster's records. The
     /// former owner must already be fenced.
     func record() async throws(ToolFailure) {
         let topics = try await requireSuccess(await admin.listTopics())
