@@ -1,0 +1,33 @@
+package import LogStorage
+package import Model
+
+/// A collector of the offsets from all event loops, and of the directories in which a log failed to close.
+package final class CheckpointOffsetCollector {
+    package typealias Offsets = [OffsetCheckpoint.Kind: [DirectoryID: [TopicPartition: Offset]]]
+
+    struct Result {
+        var offsets: Offsets = [:]
+        /// Directories in which a log could not be closed.
+        var failed: Set<DirectoryID> = []
+    }
+
+    private var missing: Int
+    private var result = Result()
+    private let finish: (Result) -> Void
+
+    init(missing: Int, finish: @escaping (Result) -> Void) {
+        self.missing = missing
+        self.finish = finish
+    }
+
+    func add(_ offsets: Offsets, _ failed: Set<DirectoryID>) {
+        for (kind, byDirectory) in offsets {
+            for (id, map) in byDirectory {
+                result.offsets[kind, default: [:]][id, default: [:]].merge(map) { _, new in new }
+            }
+        }
+        result.failed.formUnion(failed)
+        missing -= 1
+        if missing == 0 { finish(result) }
+    }
+}
