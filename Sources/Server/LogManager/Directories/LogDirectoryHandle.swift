@@ -47,8 +47,10 @@ package final class LogDirectoryHandle: Sendable {
         self.background = background
     }
 
+    private static let syncRetryBackoff = Duration.seconds(1)
+
     /// Schedules an fsync of the log directory itself. All calls that are made before the fsync starts share that
-    /// fsync. A failed fsync takes the directory offline.
+    /// fsync. A failed fsync takes the directory offline. If no file descriptor is free, the fsync is scheduled again.
     package func scheduleDirectorySync(_ node: Node, notifying shard: LoopBound<any LogMaintainer>)
     {
         guard !isSyncDue.exchange(true, ordering: .acquiringAndReleasing) else { return }
@@ -57,7 +59,17 @@ package final class LogDirectoryHandle: Sendable {
             do throws(FileError) {
                 try node.world.fileSystem.syncDirectory(path)
             } catch {
-                fail(.file(error), log: node.log, notifying: shard)
+                guard error.kind == .tooManyOpenFiles else {
+                    return fail(.file(error), log: node.log, notifying: shard)
+                }
+                node.log.write(
+                    .warn, "directorySyncDelayed", peer: path, ["directory": path, "cause": error])
+                let loop = node.world.metadataLoop
+                loop.post { [self] in
+                    loop.scheduleTimer(at: loop.now + Self.syncRetryBackoff) { [self] in
+                        scheduleDirectorySync(node, notifying: shard)
+                    }
+                }
             }
         }
     }

@@ -99,7 +99,11 @@ package final class DiskSpaceMonitor: Sendable {
         do throws(LogError) {
             try directory.openJournal(node)
         } catch {
-            directory.fail(error, log: node.log, notifying: shards[0])
+            guard error.isResourceShortage else {
+                return directory.fail(error, log: node.log, notifying: shards[0])
+            }
+            // The disk is intact. Without a journal, each log syncs its own files.
+            node.log.error("journalOpenFailed", ["directory": directory.path, "cause": error])
         }
     }
 

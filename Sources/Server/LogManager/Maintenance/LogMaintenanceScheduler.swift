@@ -1,5 +1,5 @@
 internal import Configuration
-package import LogStorage
+internal import LogStorage
 package import Model
 package import Ports
 package import ServerCore
