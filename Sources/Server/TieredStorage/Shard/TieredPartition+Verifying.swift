@@ -29,6 +29,12 @@ extension TieredPartition {
             }
             let resume = context.callback { [self] (failure: RemoteLogFailure?) in
                 done()
+                // Recording the damage can take long on a full disk. Meanwhile, the store must not count as
+                // unreachable, because the replica would then delete the intact local copy.
+                if failure?.damage != nil, confirming.isRunning {
+                    confirming.failure = failure
+                    confirming.failure?.time = context.loop.wallTime
+                }
                 record(failure == nil ? .intact : failure?.damage, of: segment) {
                     completion(failure == nil, failure ?? $0)
                 }
