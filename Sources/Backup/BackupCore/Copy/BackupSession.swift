@@ -357,6 +357,7 @@ package struct BackupSession {
     /// Adds batches that a tracker has read to the next object.
     mutating func store(_ read: LogTracker.Read, of partition: TopicPartition, from: Offset) {
         guard let tracker = trackers[partition] else { return }
+        if !read.batches.isEmpty { trackers[partition]?.emptyLog = nil }
         state.maxProducerID = max(state.maxProducerID, read.maxProducerID)
         state.highestSchemaIDs.merge(read.highestSchemaIDs, uniquingKeysWith: max)
         if let id = logIDs[partition], !read.batches.isEmpty {

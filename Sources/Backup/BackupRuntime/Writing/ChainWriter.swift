@@ -362,7 +362,7 @@ final class ChainWriter {
             "Broker \($0.rawValue) does not respond to the backup, so only the other brokers have confirmed "
                 + "the partition leaders of this point. Check that the backup can reach that broker."
         }
-        if !source.deniedGroups.isEmpty {
+        if !session.readsOffsetsTopic, !source.deniedGroups.isEmpty {
             warnings.append(
                 "The offsets of the groups \(source.deniedGroups.sorted().joined(separator: ", ")) are not in the "
                     + "backup. Grant the Describe permission on these groups.")
