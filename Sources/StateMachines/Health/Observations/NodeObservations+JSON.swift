@@ -13,7 +13,8 @@ extension NodeObservations {
             let hanging = json.elements("hangingTransactions", HangingTransaction.init(_:)),
             let slow = json.elements("slowReplicas", SlowReplica.init(_:)),
             let tiered = json.elements("tieredPartitions", TieredPartitionStatus.init(_:)),
-            let peers = json.elements("unreachablePeers", UnreachablePeer.init(_:)),
+            let peers = json["unreachablePeers"] == nil
+                ? [] : json.elements("unreachablePeers", UnreachablePeer.init(_:)),
             let mirrors = json["mirrors"] == nil
                 ? [] : json.elements("mirrors", MirrorObservation.init(_:))
         else { return nil }
