@@ -38,6 +38,12 @@ extension TieredCluster {
         cluster.waitUntilHealthy()
     }
 
+    /// Returns the base offset of a replica's first local segment, or the largest offset if the replica has no segment.
+    func localStart(of partition: TopicPartition, on node: SimulatedNode) -> Offset {
+        let first = node.paths(of: partition, endingIn: ".log").first?.split(separator: "/").last
+        return first.flatMap { SegmentFileName(String($0)) }?.offset ?? Offset(.max)
+    }
+
     /// Deletes and recreates the metadata topic, and then appends the records that `martlet tiered-storage repair`
     /// appends. The cluster must be healthy.
     func loseAndRepairIndex(of partitions: [TopicPartition], using admin: SimulatedAdmin) {
@@ -51,9 +57,7 @@ extension TieredCluster {
             guard let key = cluster.checker.key(of: partition), let leader = inSync(partition).last
             else { continue }
             // The leader uploads the segments of its local log again.
-            let first = leader.paths(of: partition, endingIn: ".log").first?.split(separator: "/")
-                .last
-            let localStart = first.flatMap { SegmentFileName(String($0)) }?.offset ?? Offset(.max)
+            let localStart = localStart(of: partition, on: leader)
             let changes = stored.filter { listed, metadata in
                 listed.name.topicID == key.topicID.uuid && listed.name.partition == key.partition
                     && (listed.isDeleted || metadata.startOffset < localStart)

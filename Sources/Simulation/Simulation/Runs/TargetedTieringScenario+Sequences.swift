@@ -124,6 +124,11 @@ extension TargetedTieringScenario {
                 }
         }
         guard let stale = tiered.leaveFollowerBehind(in: partition) else { return }
+        // Each replica deletes its local segments at its own pace, and any of these replicas can become the leader.
+        let end = committedEnd
+        cluster.waitUntil("no replica has the records that the follower needs") {
+            inSync.allSatisfy { tiered.localStart(of: partition, on: $0) > end }
+        }
         metadataBroker.kill()
         for node in inSync {
             node.kill()
