@@ -16,6 +16,8 @@ from client import ApiCoverage, Client, Route  # noqa: E402
 from target import HANG_SECONDS, Target  # noqa: E402
 
 UNKNOWN_SERVER_ERROR, CLUSTER_AUTHORIZATION_FAILED, INVALID_CONFIG, THROTTLING_QUOTA_EXCEEDED = -1, 31, 40, 89
+UNKNOWN_TOPIC = 3
+INVALID_TOPIC = 17
 INVALID_PRINCIPAL_TYPE = 67
 INVALID_BYTES = "\udcff" * 10_923
 LONG_NAME = "x" * 32_767
@@ -176,7 +178,8 @@ class BoundaryValues(unittest.TestCase):
         self.assertEqual([each["ThrottleTimeMs"] for each in responses], [0, 2**31 - 1])
 
     def test_altering_an_unknown_topic_with_a_maximum_length_name_returns_an_error_response(self):
-        self.assertEqual(self.alter_topic(LONG_NAME, "retention.ms", "1"), {3})
+        self.assertEqual(self.alter_topic(LONG_NAME, "retention.ms", "1"), {INVALID_TOPIC})
+        self.assertEqual(self.alter_topic("x" * 249, "retention.ms", "1"), {UNKNOWN_TOPIC})
 
     def test_config_append_is_rejected_when_the_value_would_exceed_the_maximum_length(self):
         name, append = "leader.replication.throttled.replicas", 2
