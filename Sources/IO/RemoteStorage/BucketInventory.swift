@@ -10,7 +10,7 @@ public struct ListedSegment: Hashable, Sendable {
     public fileprivate(set) var sizes: [RemoteObjectKind: Int64] = [:]
     /// True if the segment has a deletion mark.
     public fileprivate(set) var isDeleted = false
-    /// The start offsets of all listed segments of the same partition.
+    /// The start offsets of all segments that the bucket's listing contains for this segment's partition.
     fileprivate(set) var partitionStartOffsets: Set<Offset> = []
 
     /// True if the segment has a manifest. Otherwise its upload or its deletion has not finished.

@@ -26,7 +26,7 @@ final class PeerProber {
     private let node: Node
     private let loop: any EventLoop
     private let listener: UnreachablePeer.Listener
-    /// Returns the nodes from which the schedule chooses the peers.
+    /// Returns all nodes that this node could probe. `schedule` selects the probed peers among these nodes.
     private let candidates: () -> [Target]
     private var schedule: PeerProbeSchedule
     /// The candidates as of the last tick.

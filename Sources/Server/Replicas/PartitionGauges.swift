@@ -38,7 +38,7 @@ package final class PartitionGauges {
     private var round = 0
     /// The number of refreshes that an elected replica may take to compare its log with the remote segments.
     private static let remoteCheckRoundsMax = 30
-    /// For each partition without a usable log, the number of consecutive refreshes that found the log unusable.
+    /// For each partition without a usable log, the number of consecutive gauge refreshes that found no usable log.
     private var unusableRounds: [PartitionKey: Int] = [:]
 
     package init(registry: Metrics) {

@@ -45,7 +45,7 @@ final class SourceFetcher {
         var nextFetchTime = Instant.zero
     }
 
-    /// The part of a Fetch request that belongs to one target.
+    /// One partition of a Fetch request to the source cluster, with the target that receives the fetched records.
     private struct Fetch {
         let target: any CopyTarget
         let request: BackupSession.Fetch

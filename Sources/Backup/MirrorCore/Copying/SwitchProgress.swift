@@ -19,7 +19,7 @@ package struct SwitchProgress {
     private var quietSince: Instant?
     /// The end of the last data batch of each partition at the latest cut.
     private var dataEnds: [TopicPartition: Offset] = [:]
-    /// The lowest log end offsets that the source has returned since the topics became quiet.
+    /// For each partition, the lowest log end offset that the source cluster has returned since `quietSince`.
     private var sourceEnds: [TopicPartition: Offset] = [:]
 
     package init() {}
