@@ -91,7 +91,7 @@ struct TopicRestore {
     private func examineBackup() async throws(ToolFailure) -> (
         [LogID: CommittedRecordFilter], lost: [LostRange], size: Int64
     ) {
-        var verdict = RestoreVerdict(source.point, topics: Set(topics.map(\.name)))
+        var verdict = RestoreVerdict(source, topics: Set(topics.map(\.name)))
         var filters: [LogID: CommittedRecordFilter] = [:]
         for partition in topics.flatMap(\.partitions) {
             filters[partition.id] = CommittedRecordFilter(partition.cut)

@@ -156,14 +156,14 @@ private final class RandomHistory {
         try takePoint()
     }
 
-    /// Corrupts or removes objects. Nothing in a location reveals that its last object was removed.
+    /// Corrupts or removes objects of the chains.
     func damageObjects() {
-        let last = store.keys.last
+        let keys = store.keys.filter { ObjectName(key: $0) != nil }
         for _ in 0..<number(1...3) {
-            let key = store.keys[number(0...store.keys.count - 1)]
-            var bytes = store[key]?.array ?? []
+            let key = keys[number(0...keys.count - 1)]
+            guard var bytes = store[key]?.array else { continue }
             bytes[bytes.count - 1 - number(0...(number(0...1) == 0 ? 60 : bytes.count - 1))] ^= 1
-            store[key] = key == last || number(0...1) == 0 ? SharedBytes(bytes) : nil
+            store[key] = number(0...1) == 0 ? SharedBytes(bytes) : nil
             steps.append("damage \(key)")
         }
     }
@@ -247,6 +247,7 @@ private final class RandomHistory {
         let pieces = try codec.encode(manifest, chunks: chunks, salt: UUID(high: 3, low: 4))
         let object = SharedBytes(joining: pieces)
         store[manifest.name.description] = object
+        store[manifest.name.endPointerKey] = .empty
         head = try codec.manifest(of: manifest.name, in: object)
         try state.apply(manifest)
         for chunk in chunks {

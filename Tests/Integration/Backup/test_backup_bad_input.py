@@ -92,6 +92,14 @@ class BadInput(OneBroker):
         for command in (restore, ["backup", "verify", "--from", self.url]):
             self.assertRegex(self.refused(*command), f"000000000001 is missing.*{first}")
 
+    def test_every_command_rejects_a_backup_whose_last_object_was_removed(self):
+        first, restore = self.two_points()
+        os.remove(self.objects()[-1])
+        for command in (restore, ["backup", "verify", "--from", self.url]):
+            self.assertRegex(self.refused(*command), f"000000000001 is missing.*{first}")
+        self.assertIn("000000000001 is missing", self.refused("backup", "list", "--from", self.url))
+        self.tool(*restore, "--time", first)
+
     def test_every_command_rejects_a_chain_that_was_merged_from_two_copies(self):
         self.back_up(self.source)
         fork = os.path.join(self.scratch, "fork")

@@ -69,9 +69,9 @@ class Requests(OneBroker):
             self.restore(self.cluster(1))
             counts[topic] = backup, self.take_requests()
         self.assertEqual(counts["wide"], counts["narrow"])
-        # Two requests check the store's conditional writes.
-        self.assertEqual(counts["wide"][0]["PUT"], 2 + 1)
-        self.assertGreater(counts["large"][0]["PUT"], 2 + 1)
+        # Two requests check the store's conditional writes, and one request writes the end pointer.
+        self.assertEqual(counts["wide"][0]["PUT"], 3 + 1)
+        self.assertGreater(counts["large"][0]["PUT"], 3 + 1)
         self.assertGreater(counts["large"][1]["GET"], counts["narrow"][1]["GET"])
 
     def test_a_bucket_that_rejects_overwrites_and_deletions_keeps_all_points(self):

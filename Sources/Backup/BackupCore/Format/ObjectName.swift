@@ -29,10 +29,36 @@ package struct ObjectName: Hashable, Sendable, CustomStringConvertible {
 
     /// The object's key.
     package var description: String {
-        func padded(_ number: Int64, _ width: Int) -> String {
-            String(repeating: "0", count: max(0, width - String(number).count)) + String(number)
-        }
-        return
-            "\(Self.keyPrefix)\(padded(chain, Self.chainWidth))/\(padded(sequence, Self.sequenceWidth))"
+        "\(Self.keyPrefix)\(Self.padded(chain, Self.chainWidth))/\(Self.padded(sequence, Self.sequenceWidth))"
+    }
+
+    private static func padded(_ number: Int64, _ width: Int) -> String {
+        String(repeating: "0", count: max(0, width - String(number).count)) + String(number)
+    }
+}
+
+/// The keys of end pointers. An *end pointer* is a small object whose key names the object with the newest restore
+/// point of a chain, such as `backup-end-000001-000000000042`. The end pointer reveals that the last objects of the
+/// chain have been removed (decision 0485).
+extension ObjectName {
+    /// The prefix of the keys of all end pointers. The prefix sorts before `keyPrefix`, so a copy of a location that is
+    /// made in key order has the end pointers even if that copy is interrupted.
+    package static let endPointerPrefix = "backup-end-"
+
+    /// Parses the key of an end pointer. Returns nil for any other key.
+    package init?(endPointerKey key: String) {
+        let numbers = key.dropFirst(Self.endPointerPrefix.count).split(separator: "-")
+        self.init(key: Self.keyPrefix + numbers.joined(separator: "/"))
+        guard endPointerKey == key else { return nil }
+    }
+
+    /// The prefix of the keys of the end pointers that belong to this object's chain.
+    package var endPointerPrefixOfChain: String {
+        "\(Self.endPointerPrefix)\(Self.padded(chain, Self.chainWidth))-"
+    }
+
+    /// The key of the end pointer that names this object.
+    package var endPointerKey: String {
+        endPointerPrefixOfChain + Self.padded(sequence, Self.sequenceWidth)
     }
 }

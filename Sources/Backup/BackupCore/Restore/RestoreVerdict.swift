@@ -58,7 +58,7 @@ package struct RestoreVerdict: Sendable {
     package var lostRanges: [LostRange] = []
     private let selection: Set<Identifier>?
     /// Messages for the user that describe what the backup could not read or record. They do not stop a restore.
-    package let warnings: [String]
+    package var warnings: [String]
 
     /// The topics whose loss the operator must accept, in ascending order. An empty name stands for the losses that
     /// the timeline does not list.

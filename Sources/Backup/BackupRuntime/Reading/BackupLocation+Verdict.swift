@@ -1,6 +1,21 @@
 package import BackupCore
 package import Model
 internal import Ports
+internal import TextFormats
+
+extension RestoreVerdict {
+    /// Creates the verdict on a point, and adds a warning if the point's chain has no end pointer.
+    package init(
+        _ source: LocatedPoint, topics selection: Set<Identifier>? = nil, now: Timestamp? = nil
+    ) {
+        self.init(source.point, topics: selection, now: now)
+        guard source.chain.endPointers.isEmpty else { return }
+        warnings.append(
+            "Chain \(source.chain.number) has no \(ObjectName.endPointerPrefix)* object, so the removal of its newest "
+                + "points cannot be detected. Check that \(source.point.time.iso8601) is the time that you expect."
+        )
+    }
+}
 
 extension BackupLocation {
     /// Returns the verdict on a restore of the whole point. All commands except the restore of single topics use this
@@ -15,7 +30,7 @@ extension BackupLocation {
         on source: LocatedPoint, readsRecords: Bool, starts: [LogID: Offset] = [:],
         onProgress: @escaping (Int64) -> Void, then: @escaping Completion<RestoreVerdict>
     ) {
-        var verdict = RestoreVerdict(source.point, now: loop.wallTime)
+        var verdict = RestoreVerdict(source, now: loop.wallTime)
         let missing = source.chain.missingObject?.sequence ?? .max
         guard readsRecords || source.sequences.contains(missing) else {
             return then(.success(verdict))

@@ -6,12 +6,15 @@ package import Ports
 /// The objects of one chain, according to a listing of the store.
 package struct ChainListing: Sendable {
     package let number: Int64
-    /// The sequence numbers of the objects that exist, in ascending order.
+    /// The sequence numbers of the objects that exist, in ascending order. If an end pointer names a later object, the
+    /// list also has that object, so that every reader tries to load the object and reports it as missing.
     package fileprivate(set) var sequences: [Int64] = []
     /// The size in bytes of each object that exists, by sequence number.
     package fileprivate(set) var sizes: [Int64: Int64] = [:]
     /// The first object that is missing although later objects exist.
     package fileprivate(set) var missingObject: ObjectName?
+    /// The objects that the chain's end pointers name, in ascending order.
+    fileprivate(set) var endPointers: [ObjectName] = []
 
     package var lastSequence: Int64 { sequences.last ?? -1 }
 
@@ -25,6 +28,13 @@ package struct ChainListing: Sendable {
 
     package func name(_ sequence: Int64) -> ObjectName {
         ObjectName(chain: number, sequence: sequence)
+    }
+
+    fileprivate mutating func append(_ sequence: Int64) {
+        if sequence != lastSequence + 1, missingObject == nil {
+            missingObject = name(lastSequence + 1)
+        }
+        sequences.append(sequence)
     }
 }
 
@@ -107,35 +117,46 @@ package struct BackupLocation: Sendable {
         return BackupError("A request to \(url) failed: \(cause) \(remedy)")
     }
 
-    /// Lists the chains in ascending order.
+    /// Lists the chains in ascending order. The result includes a chain of which only an end pointer remains.
     package func listChains(then: @escaping Completion<[ChainListing]>) {
-        var chains: [ChainListing] = []
-        func list(after key: String?) {
-            retrying({ store.list(prefix: ObjectName.keyPrefix, after: key, completion: $0) }) {
-                (result: Result<ObjectListing, ObjectStorageError>) in
-                guard case .success(let page) = result else {
-                    return then(result.map { _ in [] }.mapError(failure))
+        var chains: [Int64: ChainListing] = [:]
+        // A running backup writes each end pointer after the object that the pointer names. Listing the end pointers
+        // first therefore guarantees that the second listing has these objects.
+        list(prefix: ObjectName.endPointerPrefix) { object in
+            guard let name = ObjectName(endPointerKey: object.key) else { return }
+            chains[name.chain, default: ChainListing(number: name.chain)].endPointers.append(name)
+        } then: { result in
+            guard case .success = result else { return then(result.noValue()) }
+            list(prefix: ObjectName.keyPrefix) { object in
+                guard let name = ObjectName(key: object.key) else { return }
+                chains[name.chain, default: ChainListing(number: name.chain)].append(name.sequence)
+                chains[name.chain]?.sizes[name.sequence] = object.size
+            } then: { result in
+                var sorted = chains.values.sorted { $0.number < $1.number }
+                for (index, chain) in sorted.enumerated() {
+                    guard let end = chain.endPointers.last?.sequence, end > chain.lastSequence
+                    else { continue }
+                    sorted[index].append(end)
                 }
-                for object in page.objects { Self.add(object, to: &chains) }
-                guard page.isTruncated, let last = page.objects.last else {
-                    return then(.success(chains))
-                }
-                list(after: last.key)
+                then(result.map { sorted })
             }
         }
-        list(after: nil)
     }
 
-    private static func add(_ object: ObjectSummary, to chains: inout [ChainListing]) {
-        guard let name = ObjectName(key: object.key) else { return }
-        if chains.last?.number != name.chain { chains.append(ChainListing(number: name.chain)) }
-        let index = chains.count - 1
-        let expected = chains[index].name(chains[index].lastSequence + 1)
-        if name != expected, chains[index].missingObject == nil {
-            chains[index].missingObject = expected
+    /// Passes each object whose key starts with `prefix` to `body`, in the order of the keys.
+    private func list(
+        prefix: String, after key: String? = nil, _ body: @escaping (ObjectSummary) -> Void,
+        then: @escaping Completion<Void>
+    ) {
+        retrying({ store.list(prefix: prefix, after: key, completion: $0) }) {
+            (result: Result<ObjectListing, ObjectStorageError>) in
+            guard case .success(let page) = result else {
+                return then(result.map { _ in () }.mapError(failure))
+            }
+            page.objects.forEach(body)
+            guard page.isTruncated, let last = page.objects.last else { return then(.success(())) }
+            list(prefix: prefix, after: last.key, body, then: then)
         }
-        chains[index].sequences.append(name.sequence)
-        chains[index].sizes[name.sequence] = object.size
     }
 
     /// Reads a range of an object. The result is shorter than the range if the object ends earlier.

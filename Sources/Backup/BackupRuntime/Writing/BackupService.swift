@@ -293,7 +293,7 @@ package final class BackupService {
     /// next chain starts.
     private func delete(_ chains: ArraySlice<ChainListing>, then: @escaping () -> Void) {
         guard let chain = chains.first, onEnd != nil else { return then() }
-        location.delete(chain, from: chain.sequences.count - 1) { [self] result in
+        location.delete(chain) { [self] result in
             let failure = result.error.map {
                 BackupError(
                     "Chain \(chain.number) has expired, but cannot be deleted. That is expected while the "

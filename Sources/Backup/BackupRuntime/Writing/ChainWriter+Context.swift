@@ -1,4 +1,5 @@
 internal import BackupCore
+internal import Bytes
 internal import Model
 internal import Ports
 
@@ -23,6 +24,8 @@ extension ChainWriter {
         /// Messages for the user about guarantees that the store lacks, or nil until the store has been checked.
         private(set) var storeWarnings: [String]?
         private var reportedOmissions: [String] = []
+        /// True if the last attempt to delete older end pointers has failed.
+        private var hasUndeletedEndPointers = false
 
         init(
             _ configuration: BackupConfiguration, source: SourceCluster, location: BackupLocation,
@@ -44,6 +47,37 @@ extension ChainWriter {
             location.checkConditionalWrites { [self] result in
                 then(result.map { storeWarnings = $0.map { [$0] } ?? [] })
             }
+        }
+
+        /// Creates an object. If the object has a restore point, this method then advances the chain's end pointer, so
+        /// an end pointer covers every point that the backup reports.
+        ///
+        /// - Parameter shouldRetry: Receives the failure after each series of attempts, and returns whether to start
+        ///   another series.
+        func store(
+            _ manifest: ObjectManifest, pieces: [SharedBytes],
+            shouldRetry: @escaping (BackupError) -> Bool,
+            then: @escaping BackupLocation.Completion<Void>
+        ) {
+            location.create(manifest.name, pieces: pieces, shouldRetry: shouldRetry) { [self] in
+                guard case .success = $0, manifest.hasPoint else { return then($0) }
+                location.advanceEndPointer(to: manifest.name, shouldRetry: shouldRetry) { [self] in
+                    then($0.map(report(deletionFailure:)))
+                }
+            }
+        }
+
+        /// Reports the first of a series of failures to delete older end pointers. A write-once bucket rejects every
+        /// such deletion.
+        private func report(deletionFailure: BackupError?) {
+            if let deletionFailure, !hasUndeletedEndPointers {
+                let error = BackupError(
+                    "Older \(ObjectName.endPointerPrefix)* objects cannot be deleted. That is expected while the "
+                        + "bucket locks its objects, and affects no restore point. \(deletionFailure)"
+                )
+                onEvent(.retrying(error))
+            }
+            hasUndeletedEndPointers = deletionFailure != nil
         }
 
         /// Reports the omissions as soon as they are found, because the first restore point can take hours.

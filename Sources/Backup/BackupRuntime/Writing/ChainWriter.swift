@@ -428,7 +428,7 @@ final class ChainWriter {
             : .partialPoint(
                 time, partitionCount: state.logs.count, omissions: state.omissions,
                 unread: unread)
-        context.location.create(manifest.name, pieces: pieces) { [self] in
+        context.store(manifest, pieces: pieces) { [self] in
             !isStopped && context.shouldRetry(after: $0)
         } then: { [self] result in
             if let error = result.error { return stop(with: error) }

@@ -1,5 +1,6 @@
 internal import BackupCore
 internal import Bytes
+internal import ClientRuntime
 internal import Model
 internal import ObjectAccess
 internal import Ports
@@ -8,6 +9,9 @@ extension BackupLocation {
     /// The delay between two series of upload attempts. Without the delay, a series that fails immediately would cause
     /// a busy loop, for example if a read is denied.
     private static let uploadRetryDelay = Duration.seconds(1)
+    /// The maximum number of older end pointers that are deleted after one restore point. The limit keeps a backlog
+    /// from delaying the point.
+    private static let endPointerDeletionsMax = 4
 
     /// The key of the object with which a backup checks that the store rejects conditional overwrites.
     private static let writeCheckKey = "write-check"
@@ -79,14 +83,69 @@ extension BackupLocation {
                 + "for each location.", kind: .fenced)
     }
 
-    /// Deletes a chain from its last object to its first object, so that the remaining objects always form a valid
-    /// chain.
-    func delete(_ chain: ChainListing, from index: Int, then: @escaping Completion<Void>) {
-        guard index >= 0 else { return then(.success(())) }
-        retrying({ store.delete(chain.name(chain.sequences[index]).description, completion: $0) }) {
+    // MARK: End pointers
+
+    /// Creates the end pointer that names a durable object, and then deletes older end pointers of the same chain
+    /// (decision 0485).
+    ///
+    /// - Parameters:
+    ///   - shouldRetry: Receives the failure after each series of attempts, and returns whether to start another series.
+    ///   - then: Receives the failure to create the end pointer. After a success, the value is the error that has
+    ///     prevented the deletion of an older end pointer, or nil. Older end pointers do not affect readers.
+    func advanceEndPointer(
+        to name: ObjectName, shouldRetry: @escaping (BackupError) -> Bool,
+        then: @escaping Completion<BackupError?>
+    ) {
+        let content = SharedBytes(utf8: "\(name)\n")
+        retrying({
+            store.write(name.endPointerKey, bytes: content, mode: .createOnly, completion: $0)
+        }) { (result: Result<Void, ObjectStorageError>) in
+            // If the key exists, an earlier attempt has succeeded although its response was lost.
+            guard case .failure(let error) = result, error.kind != .alreadyExists else {
+                return deleteEndPointers(before: name) { then(.success($0.error)) }
+            }
+            guard error.isRetriable, shouldRetry(failure(error)) else {
+                return then(.failure(failure(error)))
+            }
+            loop.scheduleTimer(at: loop.now + Self.uploadRetryDelay) {
+                advanceEndPointer(to: name, shouldRetry: shouldRetry, then: then)
+            }
+        }
+    }
+
+    private func deleteEndPointers(before name: ObjectName, then: @escaping Completion<Void>) {
+        // The next point repeats a failed request, so a retry would only delay this point.
+        var location = self
+        location.retryTimeout = .zero
+        location.retrying({
+            store.list(prefix: name.endPointerPrefixOfChain, after: nil, completion: $0)
+        }) { [location] (result: Result<ObjectListing, ObjectStorageError>) in
+            switch result {
+            case .failure(let error): then(.failure(failure(error)))
+            case .success(let page):
+                let older = page.objects.compactMap { ObjectName(endPointerKey: $0.key) }
+                    .filter { $0.sequence < name.sequence }.map(\.endPointerKey)
+                location.delete(keys: older.prefix(Self.endPointerDeletionsMax), then: then)
+            }
+        }
+    }
+
+    // MARK: Deletions
+
+    /// Deletes the end pointers of a chain, and then deletes the chain from its last object to its first object. With
+    /// this order, the remaining objects always form a valid chain.
+    func delete(_ chain: ChainListing, then: @escaping Completion<Void>) {
+        let objects = chain.sequences.reversed().map { chain.name($0).description }
+        delete(keys: (chain.endPointers.map(\.endPointerKey) + objects)[...], then: then)
+    }
+
+    /// Deletes objects in order, and stops at the first failure.
+    private func delete(keys: ArraySlice<String>, then: @escaping Completion<Void>) {
+        guard let key = keys.first else { return then(.success(())) }
+        retrying({ store.delete(key, completion: $0) }) {
             (result: Result<Void, ObjectStorageError>) in
             if case .failure(let error) = result { return then(.failure(failure(error))) }
-            delete(chain, from: index - 1, then: then)
+            delete(keys: keys.dropFirst(), then: then)
         }
     }
 }

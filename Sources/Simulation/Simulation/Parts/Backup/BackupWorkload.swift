@@ -166,7 +166,8 @@ final class BackupWorkload: SwarmPart, @unchecked Sendable {
     private func observeStoreAndDelayRequests() {
         var written: Set<String> = []
         store.onChange = { [unowned self] key, _ in
-            if !written.insert(key).inserted {
+            // The backup deletes each end pointer after it has written a newer end pointer.
+            if ObjectName(endPointerKey: key) == nil, !written.insert(key).inserted {
                 report("objectsAreImmutable: \(key) changed")
             }
         }
