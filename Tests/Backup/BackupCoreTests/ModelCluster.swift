@@ -18,6 +18,27 @@ struct ModelCluster {
         var unreadable: Set<Int> = []
         /// Whether the leader returns a corrupt batch instead of an error for an unreadable offset.
         var servesCorruptBatches = false
+        /// The key of each record that has a key, by the record's number.
+        var keys: [Int64: Int] = [:]
+        /// The numbers of the records that are tombstones.
+        var tombstones: Set<Int64> = []
+        /// The numbers of the records that compaction has removed.
+        var compacted: Set<Int64> = []
+
+        /// The number of the newest record of each key, among the records that compaction has not removed.
+        var newestRecords: [Int: Int64] {
+            var newest: [Int: Int64] = [:]
+            for record in records where !compacted.contains(record) {
+                if let key = keys[record] { newest[key] = record }
+            }
+            return newest
+        }
+
+        /// Removes each record that a later record with the same key replaces. The last record always remains.
+        mutating func compact(removingTombstones: Bool) {
+            let kept = Set(newestRecords.values).subtracting(removingTombstones ? tombstones : [])
+            compacted.formUnion(records.dropLast().filter { !kept.contains($0) })
+        }
     }
 
     var logs: [Identifier: Log] = [:]
@@ -48,6 +69,12 @@ struct ModelCluster {
         nextNumber += Int64(count)
     }
 
+    mutating func append(key: Int, isTombstone: Bool = false, to topic: Identifier) {
+        logs[topic]?.keys[nextNumber] = key
+        if isTombstone { logs[topic]?.tombstones.insert(nextNumber) }
+        append(1, to: topic)
+    }
+
     mutating func setOffline(_ topic: Identifier, _ isOffline: Bool) {
         guard logs[topic]?.isOffline != isOffline else { return }
         logs[topic]?.isOffline = isOffline
@@ -68,7 +95,10 @@ struct ModelCluster {
         guard let log = logs[fetch.partition.topic], (log.start...log.records.count).contains(first)
         else { return .outOfRange }
         var bytes: [UInt8] = []
-        for offset in first..<min(first + 4, log.records.count) {
+        let present = (first..<log.records.count).filter {
+            !log.compacted.contains(log.records[$0])
+        }
+        for offset in present.prefix(4) {
             let isUnreadable = log.unreadable.contains(offset)
             if isUnreadable, !log.servesCorruptBatches {
                 return offset == first
@@ -77,7 +107,11 @@ struct ModelCluster {
             var options = RecordBatchBuilder.Options()
             (options.baseOffset, options.partitionLeaderEpoch) = (Offset(Int64(offset)), .zero)
             var batch = RecordBatchBuilder(options)
-            batch.append(timestamp: Timestamp(log.records[offset]), key: nil, value: nil)
+            let record = log.records[offset]
+            let key = log.keys[record].map { SharedBytes(utf8: "key \($0)") }
+            batch.append(
+                timestamp: Timestamp(record), key: key,
+                value: log.tombstones.contains(record) ? nil : key)
             bytes += try batch.finish().array
             if isUnreadable { bytes[bytes.count - 1] ^= 1 }
         }

@@ -50,7 +50,7 @@ struct RandomHistoryTests {
 
 /// A backup of a `ModelCluster` in which random events happen. The history drives a `BackupSession` as `ChainWriter`
 /// does, and reads the objects with the production readers.
-private final class RandomHistory {
+final class RandomHistory {
     enum Step: CaseIterable {
         case append, loseLeader, electLeader, loseSegment, repairSegments, restartBackup, startChain
         case rewind, rewindBehindLostSegment, deleteRecords, deleteTopic, recreateTopic
@@ -74,7 +74,7 @@ private final class RandomHistory {
     private var head: ObjectManifest?
     /// The state that a reader has decoded from the objects of the current chain.
     private var state = BackupState()
-    private var second: Int64 = 1
+    var second: Int64 = 1
     /// The numbers of the records in each log of the current chain, by offset.
     private var copied: [LogID: [Offset: Int64]] = [:]
     /// For each topic, the records that any restore point has had, with the chains of these points.
@@ -91,7 +91,7 @@ private final class RandomHistory {
 
     private var now: Timestamp { Timestamp(second * 1_000) }
 
-    private func number(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
+    func number(_ range: ClosedRange<Int>) -> Int { Int.random(in: range, using: &random) }
 
     // MARK: Events
 
@@ -170,13 +170,13 @@ private final class RandomHistory {
 
     // MARK: Backup
 
-    private func restartBackup() {
+    func restartBackup() {
         guard let head else { return }
         session = BackupSession(after: head, state: state)
         session.previousPoint = WrittenPoint(head, state)
     }
 
-    private func startChain() {
+    func startChain() {
         guard head != nil else { return }
         let (previous, chain) = (session.previousPoint, session.head.name.chain + 1)
         session = BackupSession(
@@ -210,6 +210,7 @@ private final class RandomHistory {
                 "cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1",
             ])
         }
+        session.settings.compactedTopics = Set(source.logs.filter { !$1.keys.isEmpty }.keys)
         session.beginPass()
         session.receive(logStarts: source.offsets(\.start), now: now)
         session.receive(highWatermarks: ends, in: topology, now: now)

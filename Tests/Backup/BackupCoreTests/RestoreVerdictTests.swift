@@ -71,8 +71,8 @@ struct RestoreVerdictTests {
                 comparison: comparison, oldestChain: oldestChain)
         }
         let changes = next.changes(since: manifest.isCheckpoint ? BackupState() : state)
-        // The empty timeline and the later fields have 20 bytes, which format 1 lacks.
-        manifest.stateChanges = format == 2 ? changes : changes[0..<changes.count - 20]
+        // The empty timeline and the later fields have 22 bytes, which format 1 lacks.
+        manifest.stateChanges = format == 2 ? changes : changes[0..<changes.count - 22]
         try state.apply(manifest)
         previous = WrittenPoint(manifest, state)
         points.append(try RestorePoint(manifest, state))

@@ -165,7 +165,7 @@ class BadInput(OneBroker):
         restore = ["restore", "--from", self.url, "-c", self.cluster(1).nodes[1].config]
         run = ["backup", "run", "--bootstrap-server", self.source.bootstrap, "--to", self.url, "--once"]
         for command in (restore, [*restore, "--time", times[4]], ["backup", "verify", "--from", self.url], run):
-            self.assertRegex(self.refused(*command), f"has backup format 6.*nearest point.*{times[1]}")
+            self.assertRegex(self.refused(*command), f"has backup format 7.*nearest point.*{times[1]}")
         self.tool(*restore, "--time", times[1])
 
     def test_the_nearest_point_is_in_the_previous_chain_if_the_first_object_of_a_chain_is_corrupt(self):

@@ -115,6 +115,7 @@ extension BackupSession {
             )
         }
         recordUnreadPartitions()
+        compareKeySamples(now: time)
         pendingPoint = (time, interval)
     }
 

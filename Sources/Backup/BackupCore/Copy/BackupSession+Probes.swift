@@ -32,7 +32,7 @@ extension BackupSession {
 
     /// Plans the checks of a copy pass. The pass must have listed the high watermarks after `previousPoint` was taken.
     mutating func planChecks(highWatermarks: [TopicPartition: Offset], now: Timestamp) {
-        evidence.lostBatches = [:]
+        (evidence.lostBatches, evidence.compactedBatches) = ([:], [:])
         for partition in partitions {
             guard var probes = trackers[partition]?.probes else { continue }
             (probes.checks, probes.search, probes.emptyResponseCount) = ([], nil, 0)
@@ -51,10 +51,17 @@ extension BackupSession {
         guard let previousPoint else { return }
         for (earlier, log) in previousPoint.state.logs {
             let partition = log.partition
-            guard let id = logIDs[partition], let end = highWatermarks[partition],
-                let start = trackers[partition]?.logStartOffset,
+            guard let id = logIDs[partition], let start = trackers[partition]?.logStartOffset,
                 trackers[partition]?.log.topicID == log.topicID
             else { continue }
+            let isReplaced = previousPoint.chain != head.name.chain || id != earlier
+            if isReplaced, trackers[partition]?.lastBatch == nil {
+                let unread = previousPoint.state.unreadPartitions[partition]
+                state.keySamples[id] = previousPoint.state.keySamples[earlier].map {
+                    KeySample(replacing: $0, readTime: unread?.lastReadTime ?? previousPoint.time)
+                }
+            }
+            guard let end = highWatermarks[partition] else { continue }
             for copy in previousPoint.copies(of: earlier, replacedBy: id, inChain: head.name.chain)
             {
                 guard let batch = copy.lastBatch, batch.lastOffset >= start else { continue }
@@ -98,8 +105,10 @@ extension BackupSession {
         guard let index = nextCheck(of: tracker) else { return true }
         switch tracker.probes.checks[index] {
         case .earlierCopy(_, let batch):
-            if let found, try tracker.compare(batch, with: found.bytes) == .different {
-                evidence.lostBatches[partition, default: []].insert(batch)
+            switch try tracker.compare(batch, with: found?.bytes ?? .empty) {
+            case .different: evidence.lostBatches[partition, default: []].insert(batch)
+            case .compacted: evidence.compactedBatches[partition, default: []].insert(batch)
+            case .equal, .unknown: break
             }
         case .gap(let gap, _):
             if let first = found?.first, first.baseOffset < gap.upperBound {
@@ -110,6 +119,25 @@ extension BackupSession {
         }
         if !isEmpty { trackers[partition]?.probes.checks.remove(at: index) }
         return true
+    }
+
+    /// Compares the copies of a new restore point with the earlier copies whose last batch has been compacted (decision
+    /// 0486). The comparison must wait for the cut, because the record that has replaced a sampled key can lie beyond
+    /// the high watermark of a copy pass.
+    mutating func compareKeySamples(now: Timestamp) {
+        for partition in includedPartitions {
+            guard let id = logIDs[partition], let sample = state.keySamples[id],
+                let start = trackers[partition]?.logStartOffset
+            else { continue }
+            if let batches = evidence.compactedBatches[partition],
+                sample.revealsRewind(
+                    logStart: start, tombstoneRetention: tombstoneRetention(of: partition.topic),
+                    now: now)
+            {
+                evidence.lostBatches[partition, default: []].formUnion(batches)
+            }
+            state.keySamples[id]?.endComparison()
+        }
     }
 
     // MARK: Gaps
@@ -178,6 +206,8 @@ extension BackupSession {
         guard let id = logIDs[partition],
             let read = try trackers[partition]?.read(SharedBytes(joining: replacement + [records]))
         else { return }
+        // The skipped records can replace or delete any sampled key.
+        state.keySamples[id] = nil
         store(read, of: partition, from: gap.lowerBound)
         var gaps = state.gaps[id] ?? []
         let start = gaps.count < Self.gapsMax ? gap.lowerBound : gaps.removeLast().lowerBound

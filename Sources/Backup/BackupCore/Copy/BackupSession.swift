@@ -365,6 +365,11 @@ package struct BackupSession {
                 LogChunk(log: id, offsets: from..<tracker.progress.position, batches: read.batches))
             pendingBytes += read.batches.count
             state.addToSummary(of: id, read.headers, logStart: tracker.logStartOffset)
+            if settings.compactedTopics.contains(partition.topic) {
+                state.keySamples[id, default: KeySample()].add(read.batches)
+            } else {
+                state.keySamples[id] = nil
+            }
             // Only topic restores and the schema registry choose their own producer IDs.
             if read.hasSelfAssignedProducer, partition.topic != SchemaIDs.topic {
                 state.retentionSummaries[id]?.isRestored = true
@@ -372,10 +377,14 @@ package struct BackupSession {
         }
     }
 
+    /// Returns the `delete.retention.ms` of a topic.
+    func tombstoneRetention(of topic: Identifier) -> Duration {
+        settings.tombstoneRetention[topic] ?? Self.defaultTombstoneRetention
+    }
+
     /// Returns true if compaction may have removed tombstones or transaction markers that apply to copied records.
     private func mayHaveMissedTombstones(of log: ArchivedLog, now: Timestamp) -> Bool {
-        let retention =
-            settings.tombstoneRetention[log.partition.topic] ?? Self.defaultTombstoneRetention
+        let retention = tombstoneRetention(of: log.partition.topic)
         let lag = now - max(log.startTime, state.caughtUpTime)
         // `delete.retention.ms` may have been lower while the backup was not running, or while the backup lagged and
         // did not read the configs.
@@ -405,9 +414,10 @@ package struct BackupSession {
         (state.logs, state.progress, state.lastBatches, state.logStarts) = ([:], [:], [:], [:])
         let earlier = state
         (state.retentionSummaries, state.copiedBytes, state.copyStarts) = ([:], [:], [:])
-        state.gaps = [:]
+        (state.gaps, state.keySamples) = ([:], [:])
         for (partition, id) in logIDs {
             state.gaps[id] = earlier.gaps[id]
+            state.keySamples[id] = earlier.keySamples[id]
             state.logs[id] = trackers[partition]?.log
             state.progress[id] = trackers[partition]?.progress
             state.lastBatches[id] = trackers[partition]?.lastBatch

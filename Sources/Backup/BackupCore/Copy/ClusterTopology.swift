@@ -60,6 +60,8 @@ package struct ClusterSettings: Sendable {
     package var records: [SharedBytes] = []
     /// Each topic's `delete.retention.ms`, which is how long compaction keeps tombstones and transaction markers.
     package var tombstoneRetention: [Identifier: Duration] = [:]
+    /// The topics whose `cleanup.policy` includes `compact`.
+    package var compactedTopics: Set<Identifier> = []
     /// The retention of each topic whose configs could be read.
     package var retention: [Identifier: RetentionLimits] = [:]
     /// Messages for the user that describe which settings could not be read.

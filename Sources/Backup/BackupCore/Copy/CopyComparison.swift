@@ -12,6 +12,8 @@ struct CopyComparison {
         var repeatedLogs: Set<LogID> = []
         /// The last batches of earlier copies that the leaders no longer have.
         var lostBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
+        /// The last batches of earlier copies that cannot be compared, because the leaders have compacted their offsets.
+        var compactedBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
     }
 
     /// The maximum number of open comparisons of one log. Beyond this limit, the oldest earlier copies are kept.

@@ -48,6 +48,8 @@ package struct BackupState: Equatable, Sendable {
     var gaps: [LogID: [Range<Offset>]] = [:]
     /// The earlier copies that each log of the restore point replaces, and with which that log has not been compared.
     var earlierCopies: [LogID: [EarlierCopy]] = [:]
+    /// The newest keys of each compacted log.
+    var keySamples: [LogID: KeySample] = [:]
 
     package init() {}
 
@@ -77,6 +79,7 @@ package struct BackupState: Equatable, Sendable {
         copyStarts.encodeChanges(since: old.copyStarts, to: &writer)
         gaps.encodeChanges(since: old.gaps, to: &writer)
         earlierCopies.encodeChanges(since: old.earlierCopies, to: &writer)
+        keySamples.encodeChanges(since: old.keySamples, to: &writer)
         return writer.finish()
     }
 
@@ -118,6 +121,8 @@ package struct BackupState: Equatable, Sendable {
                 try gaps.applyChanges(from: &reader)
                 try earlierCopies.applyChanges(from: &reader)
             }
+            // Format 5 ends here.
+            if reader.remaining > 0 { try keySamples.applyChanges(from: &reader) }
             try reader.finish()
         } catch {
             throw .corrupt(manifest.name, "its state cannot be decoded (\(error))")

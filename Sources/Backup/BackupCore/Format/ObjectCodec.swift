@@ -26,8 +26,8 @@ package struct ObjectCodec: Sendable {
     /// Format 2 appends the clock reading to the manifest, and the timeline to the state. Format 3 appends a copy of
     /// the previous manifest, and the fields of the state that follow the timeline. Format 4 appends the retention
     /// summaries and the start offsets of the copies to the state. Format 5 appends the gaps and the earlier copies.
-    /// A chain can mix the formats.
-    private static let version: Int16 = 5
+    /// Format 6 appends the key samples. A chain can mix the formats.
+    private static let version: Int16 = 6
     private static let saltRange = 7..<23
 
     private let key: SharedBytes?

@@ -180,6 +180,10 @@ extension SourceCluster {
             var values: [String: String] = [:]
             for config in found.configs { values[config.name] = config.value }
             reading.settings.retention[found.resourceName] = RetentionLimits(configs: values)
+            let policies = values["cleanup.policy"]?.split(whereSeparator: ", ".contains) ?? []
+            if policies.contains("compact") {
+                reading.settings.compactedTopics.insert(found.resourceName)
+            }
         }
         for config in found.configs {
             guard let value = config.value else { continue }
