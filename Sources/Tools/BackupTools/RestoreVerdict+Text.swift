@@ -47,7 +47,11 @@ extension UnreadPartition {
             return "The backup has never been able to read \(partition) up to its end."
         }
         let cause = "The backup could not read \(partition) after --time \(lastReadTime.iso8601)."
-        if wasEmpty { return "\(cause) The partition had no record when it lost its leader." }
+        if wasEmpty {
+            return
+                "\(cause) The partition was empty when the backup last reached its leader. If the leader accepted "
+                + "records after that and before it stopped, these records are missing."
+        }
         return partition.topic == TopicSelection.offsetsTopic
             ? "\(cause) The groups in that partition have their offsets of that time."
             : "\(cause) Its later records are missing, and transactions that wrote them are incomplete."

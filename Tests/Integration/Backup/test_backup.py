@@ -520,7 +520,9 @@ class OfflinePartition(BackupTestCase):
         produce(source, "used", [{"value": "first"}])
         second.terminate()
         self.until("a point without the partitions", lambda: self.listing()["unread"])
-        self.assertIn("lacks records of used.", self.tool("backup", "list", "--from", self.url, check=False).stderr)
+        listed = self.tool("backup", "list", "--from", self.url, check=False)
+        self.assertIn("lacks records of used.", listed.stderr)
+        self.assertRegex(listed.stdout, "could not read unused-0.*If the leader accepted records.*are missing")
 
     def test_a_partition_without_a_leader_costs_only_its_own_new_records(self):
         source, second = self.start_source(orders="1", scratch="2")

@@ -1,7 +1,8 @@
 internal import Model
 
-/// The observation that a partition has never had a record. If such a partition loses its leader, no producer can write
-/// to the partition, so a restore lacks no record and does not need `--accept-loss` (decision 0365).
+/// The observation that a partition has never had a record. If such a partition loses its leader, a restore does not
+/// need `--accept-loss` (decision 0365). The point still lists the partition as unread, and the verdict has a warning,
+/// because the leader may have accepted records after its last response to the backup.
 struct EmptyLog {
     /// The maximum time between the leader's last response and the metadata that shows no leader. After a longer time,
     /// the partition may have received records. The limit allows for the session timeout of a broker, and for the
