@@ -12,7 +12,7 @@ struct CopyComparison {
         var repeatedLogs: Set<LogID> = []
         /// The last batches of earlier copies that the leaders no longer have.
         var lostBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
-        /// The last batches of earlier copies that cannot be compared, because the leaders have compacted their offsets.
+        /// The last batches of earlier copies that cannot be compared, because the leaders have compacted the logs.
         var compactedBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
     }
 

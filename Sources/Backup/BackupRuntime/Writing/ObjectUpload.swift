@@ -89,7 +89,8 @@ extension BackupLocation {
     /// (decision 0485).
     ///
     /// - Parameters:
-    ///   - shouldRetry: Receives the failure after each series of attempts, and returns whether to start another series.
+    ///   - shouldRetry: Receives the failure after each series of attempts, and returns whether to start another
+    ///     series.
     ///   - then: Receives the failure to create the end pointer. After a success, the value is the error that has
     ///     prevented the deletion of an older end pointer, or nil. Older end pointers do not affect readers.
     func advanceEndPointer(
