@@ -429,6 +429,28 @@ class ChangedHistory(OneBroker):
 
         self.reuse_offsets(self.next_point, suspended)
 
+    def test_a_return_from_a_snapshot_is_a_loss_although_compaction_has_removed_the_last_copied_offset(self):
+        compaction = {"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"}
+        self.source.create_topic("prices", 1, **compaction)
+        node, snapshot = self.source.nodes[1], os.path.join(self.scratch, "snapshot")
+        node.terminate()
+        shutil.copytree(node.properties["log.dirs"], snapshot)
+        self.start_restored(self.source)
+        produce(self.source, "prices", [{"key": "lost", "value": "1"}])
+        self.back_up(self.source)
+        node.kill()
+        shutil.rmtree(node.properties["log.dirs"])
+        shutil.move(snapshot, node.properties["log.dirs"])
+        self.start_restored(self.source)
+
+        def is_compacted():
+            produce(self.source, "prices", [{"key": "filler", "value": "1"}])
+            return read(self.source, "prices")[0][0] > 0
+
+        self.until("compaction to remove the first record", is_compacted)
+        self.assertIn("because it was compacted", self.back_up(self.source).stderr)
+        self.assertIn("lacks records of prices", self.refused("backup", "list", "--from", self.url))
+
     def test_an_abort_and_a_tombstone_take_effect_although_compaction_removed_them_while_the_backup_was_stopped(self):
         compaction = {"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"}
         self.source.create_topic("prices", 1, **compaction)
