@@ -33,7 +33,7 @@ SEEDS = (
     "1-15 --tiered-targeted",
 )
 # Further samples of the same kinds of seed. A time budget may defer them.
-DEFERRABLE_SEEDS = ("regressions", "11-17", "3-4 --groups", "3-4 --shares")
+DEFERRABLE_SEEDS = ("regressions", "10-17", "3-4 --groups", "3-4 --shares")
 # The Swift tests that simulate whole clusters. They take most of the time of the Swift tests, so they have their own
 # stage, `scenarios`, which `make test` omits.
 SIMULATING_TESTS = r"^(Simulation|StreamsRuntime|ConnectCore|Registry)Tests\."

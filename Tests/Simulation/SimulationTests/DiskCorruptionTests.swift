@@ -1,6 +1,7 @@
 import Bytes
 import Metadata
 import Model
+import Records
 import SimulatedIO
 import Simulation
 import Testing
@@ -76,6 +77,44 @@ struct DiskCorruptionTests {
         // Kill the leader, so that the repaired replica may have to serve the data.
         leader.kill()
         #expect(fixture.acknowledgesMore(within: .seconds(10)))
+        fixture.finish()
+    }
+
+    /// Without its manifest, the follower rebuilds the leader epochs from the intact batches. The new epoch then seems
+    /// to begin after the corrupt batch, which contradicts the leader's copy of that batch.
+    @Test func `a follower repairs a corrupt batch that is the first of its leader epoch`() throws {
+        var plan = ClusterSpec.separate(controllers: 1, brokers: 3)
+        plan.settings = ["log.flush.offset.checkpoint.interval.ms=500"]
+        let fixture = ScenarioFixture(481, plan, partitionCount: 1)
+        let former = try fixture.leader()
+        former.kill()
+        #expect(fixture.acknowledgesMore(within: .seconds(10)))
+        former.start()
+        fixture.cluster.time.advance(.seconds(3))
+        let node = try fixture.followerBroker()
+        let path = segment(of: fixture.topicPartition)
+        node.kill()
+        var batches = RecordBatchSequence(try #require(node.disk.bytes(of: path)))
+        var position = 0
+        while let batch = try batches.next(), batch.header.partitionLeaderEpoch == .zero {
+            position += batch.sizeInBytes
+        }
+        fixture.cluster.checker.recordCorruption(of: fixture.topicPartition, on: node.id)
+        for byte in 3...5 {
+            #expect(
+                node.disk.flipBit(3, ofByte: position + RecordBatchHeader.size + byte, in: path))
+        }
+        for name in [".martlet_manifest.deleted", "leader-epoch-checkpoint"] {
+            node.disk.remove("/data/\(fixture.topicPartition)/\(name)")
+        }
+        node.start()
+        fixture.cluster.time.advance(.seconds(3))
+        try #require(
+            fixture.cluster.checker.unrepairedCorruption(of: [fixture.topicPartition]) == nil)
+        let rejections = fixture.cluster.timeline.last(.max) {
+            $0.contains("unexpected leader epoch")
+        }
+        #expect(!rejections.isEmpty)
         fixture.finish()
     }
 

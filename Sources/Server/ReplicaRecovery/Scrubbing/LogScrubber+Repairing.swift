@@ -109,7 +109,7 @@ extension LogScrubber {
             repair.step()
         } catch {
             finishRepair(
-                run, corruption, .failed(error.description, isLost: false),
+                run, corruption, .failed(error.description, mismatch: nil),
                 isFirstReport: isFirstReport)
         }
     }
@@ -148,9 +148,9 @@ extension LogScrubber {
                 "segmentRepaired",
                 ["partition": partition.name, "file": corruption.path])
             watchDamagedRanges(of: partition.key)
-        case .failed(let cause, let isLost):
+        case .failed(let cause, let mismatch):
             if isFirstReport { logCorruption("segmentRepairFailed", run, corruption, cause) }
-            guard !isLost || !beginResync(run, corruption) else { break }
+            if let mismatch, beginResync(run, corruption, after: mismatch) { break }
             partition.markUnrepaired(at: corruption.offset)
             // The leader changed during the repair, so another attempt may succeed.
             if run.leaderEpoch != partition.assigned.leaderEpoch {
@@ -166,13 +166,14 @@ extension LogScrubber {
         scrubNext(in: partition.directory)
     }
 
-    /// Starts to refetch the log from the leader if the corrupt range is missing or in a compacted segment.
-    /// Called after an in-place repair has failed because no replica had identical batches.
-    private func beginResync(_ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption)
-        -> Bool
-    {
+    /// Starts to refetch the log from the leader after an in-place repair has rejected the other replicas' batches. A
+    /// refetch helps if the log has lost a leader epoch, or if the corrupt range is missing or in a compacted segment.
+    private func beginResync(
+        _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
+        after mismatch: SegmentRepair.Mismatch
+    ) -> Bool {
         guard corruption.isInRecords, !run.partition.isOffline,
-            isCompacted(run) || run.scan.isMissing
+            mismatch == .lostEpoch || isCompacted(run) || run.scan.isMissing
         else {
             return false
         }

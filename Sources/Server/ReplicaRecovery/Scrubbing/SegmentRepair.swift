@@ -14,10 +14,18 @@ internal import Telemetry
 final class SegmentRepair {
     enum Outcome {
         case repaired
-        /// - Parameter isLost: True if no available replica has the original batches.
-        case failed(String, isLost: Bool)
+        /// - Parameter mismatch: The reason why the repair has rejected the batches of the last replica, if it has.
+        case failed(String, mismatch: Mismatch?)
         /// The log was closed or truncated.
         case closed
+    }
+
+    /// The reason why another replica's batches cannot replace the corrupt range.
+    enum Mismatch {
+        /// The other replica does not have the original batches.
+        case batches
+        /// The batches have a leader epoch that the local log may have lost together with its damaged batches.
+        case lostEpoch
     }
 
     /// The time for which the repair retries the replicas that return retriable errors. The repair waits for
@@ -36,8 +44,8 @@ final class SegmentRepair {
     private let reader: ReplicaReader
     /// The deadline for retries, or nil if the last fetch succeeded.
     private var retryDeadline: Instant?
-    /// True if the last replica tried has different batches in the corrupt range.
-    private var isLost = false
+    /// The reason why the repair has rejected the batches of the last replica that it has tried.
+    private var mismatch: Mismatch?
     private let completion: (Outcome) -> Void
 
     init(
@@ -109,7 +117,7 @@ final class SegmentRepair {
             discard()
             end(.closed)
         case .failure(let error):
-            if case .corruptFile = error { isLost = true }
+            if case .corruptFile = error { mismatch = .batches }
             abort(because: error.description)
             if case .file = error { partition.storageFailed(error) }
         }
@@ -152,7 +160,7 @@ final class SegmentRepair {
 
     private func supply(_ bytes: SharedBytes, by replica: BrokerID, from offset: Offset) {
         retryDeadline = nil
-        isLost = false
+        mismatch = nil
         let job = job
         runInBackground { () throws(LogError) in
             try job.supply(bytes)
@@ -163,12 +171,9 @@ final class SegmentRepair {
                 repair.abort(because: error.description)
                 repair.partition.storageFailed(.file(error))
             case .failure(let error):
-                if case .unexpectedOffset = error { repair.isLost = true }
-                // An unexpected epoch can be valid, because the local log may lack the epochs that began among missing
-                // records. A refetch of the whole log can then repair the replica.
-                if case .unexpectedEpoch = error, !repair.partition.log.health.missingRanges.isEmpty
-                {
-                    repair.isLost = true
+                if case .unexpectedOffset = error { repair.mismatch = .batches }
+                if case .unexpectedEpoch = error, repair.partition.log.mayLackEpochs {
+                    repair.mismatch = .lostEpoch
                 }
                 repair.dropSource(by: replica, error.description, from: offset)
             }
@@ -209,7 +214,7 @@ final class SegmentRepair {
     /// Aborts the repair, deletes its output and leaves the log unchanged.
     private func abort(because cause: String) {
         discard()
-        end(.failed(cause, isLost: isLost))
+        end(.failed(cause, mismatch: mismatch))
     }
 
     private func discard() {
