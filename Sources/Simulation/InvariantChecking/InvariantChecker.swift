@@ -218,6 +218,13 @@ public final class InvariantChecker {
         partitions.partitionStates[key]?.onUncleanElection = body
     }
 
+    /// Returns true if the partition has had an unclean election. The controller holds such an election without a
+    /// request if the last known leader returns and no replica is eligible.
+    package func hadUncleanElection(in topicPartition: TopicPartition) -> Bool {
+        let state = metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0] }
+        return state?.hadUncleanElection == true
+    }
+
     /// Returns the offset below which all records of the partition are committed.
     package func committedEnd(of topicPartition: TopicPartition) -> Offset {
         metadata.key(of: topicPartition).map { partitions.committedEnd(of: $0) } ?? .zero

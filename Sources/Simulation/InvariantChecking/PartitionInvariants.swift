@@ -77,6 +77,7 @@ final class PartitionInvariants {
         // An undeleted topic continues above the partition epochs that it had.
         if state.partitionEpoch != track.newest?.partitionEpoch { track.isDeleted = false }
         track.newest = state
+        if state.recoveryState == .recovering { track.hadUncleanElection = true }
         if track.onUncleanElection != nil, state.recoveryState == .recovering {
             track.uncleanLeader = state.leader
         }

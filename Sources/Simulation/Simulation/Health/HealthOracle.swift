@@ -185,7 +185,10 @@ final class HealthOracle {
                 if finding.isOf(.quorumSize) { return voters.count != 2 }
                 guard finding.isOf(.setAside, .lostRecords) else { return true }
                 return !finding.partitions.allSatisfy {
+                    // After an unclean election, a follower cannot know whether the records that it truncates were
+                    // committed, so the follower must report them. The replication invariants detect an actual loss.
                     partitionsWithLostRecords.contains($0) || mayHaveLostRecords($0)
+                        || finding.isOf(.setAside) && cluster.checker.hadUncleanElection(in: $0)
                 }
             }
             if unexpected?.isEmpty == true { return true }

@@ -1,0 +1,37 @@
+import InvariantChecking
+import Metadata
+import Model
+import SimulatedIO
+import Testing
+
+@testable import Simulation
+
+@Suite("The health oracle")
+struct HealthOracleTests {
+    /// The first leader appends records that it cannot commit. Its successor is the only ISR member when it loses its
+    /// stored registration, so the controller can elect the successor again only in an unclean election.
+    @Test func `set-aside records are expected after an unclean election of the last known leader`()
+        throws
+    {
+        let fixture = ScenarioFixture(
+            1, .separate(controllers: 1, brokers: 3), settings: [("min.insync.replicas", "1")],
+            partitionCount: 1)
+        let (cluster, partition) = (fixture.cluster, fixture.topicPartition)
+        let first = try fixture.leader()
+        fixture.isolate(first)
+        cluster.time.advance(.milliseconds(200))
+        first.kill()
+        cluster.heal()
+        #expect(fixture.acknowledgesMore(within: .seconds(15)))
+        let last = try fixture.leader()
+        for node in cluster.nodes where node.role.isBroker && node !== last { node.kill() }
+        cluster.time.advance(.seconds(2))
+        #expect(fixture.state(of: partition)?.isr == [last.id])
+        last.kill()
+        #expect(!cluster.checker.hadUncleanElection(in: partition))
+        last.disk.remove("/data/.martlet_registration")
+        fixture.finish()
+        #expect(cluster.timeline.last(.max) { $0.contains("impact=committed") }.count == 1)
+        #expect(HealthOracle(watching: [], on: cluster).checkRecovery())
+    }
+}
