@@ -301,7 +301,7 @@ extension ClientStateMachine {
             producer?.handleInitProducerIDFailure(error, now: now, effects: &effects)
         case .produce(let id):
             producer?.requestFailed(
-                id, error, metadata: &metadata, now: now, effects: &effects)
+                id, error, network: network, metadata: &metadata, now: now, effects: &effects)
         case .transactionCoordinator(let type, let key):
             transactions?.handleLookupResult(
                 type, key: key, .failure(error), network: &network, now: now, effects: &effects)

@@ -143,6 +143,12 @@ extension NetworkClient {
     /// True if all servers accept connections but send no response.
     var isUnresponsive: Bool { connections.allSatisfy(\.isUnresponsive) }
 
+    /// Returns true if the client has closed its last connection to `node` because a request timed out, and has not
+    /// connected again.
+    func hasTimedOut(_ node: BrokerID) -> Bool {
+        indexByPeer[.node(node)].map { connections[$0].isUnresponsive } ?? false
+    }
+
     /// The reason for a recent connection failure, from the first peer that has one, or nil if no peer has.
     var lastFailure: String? { connections.lazy.compactMap(\.lastFailure).first }
 

@@ -25,16 +25,22 @@ extension ProducerStateMachine {
     }
 
     /// Handles a request that got no response. Retries its batches if the error is retriable, and fails them otherwise.
+    ///
+    /// After a request timeout, all partitions retry as soon as the broker is connected again. With separate backoffs,
+    /// the first partition to retry would take all in-flight requests of a slow broker. The requests of the other
+    /// partitions would then wait behind these requests, and would time out in every attempt.
     mutating func requestFailed(
-        _ id: UInt64, _ error: ClientError, metadata: inout MetadataCache, now: Instant,
-        effects: inout [ClientEffect]
+        _ id: UInt64, _ error: ClientError, network: NetworkClient, metadata: inout MetadataCache,
+        now: Instant, effects: inout [ClientEffect]
     ) {
+        let hasTimedOut = requests[id].map { network.hasTimedOut($0.node) } ?? false
         let batches = removeRequest(id)
         if error.isRetriable { metadata.requestUpdate() }
         for (queue, batch) in batches {
             if error.isRetriable {
                 batch.mayBeWritten = true
                 retry(batch, of: queue, because: error.description, now: now, effects: &effects)
+                if hasTimedOut { queue.notBefore = .zero }
             } else {
                 complete(batch, of: queue, .failed(error), effects: &effects)
             }

@@ -1,0 +1,27 @@
+import ClientCore
+import Model
+import TestSupport
+import Testing
+
+@Suite("Producer after a request timeout")
+struct ProducerTimeoutTests {
+    /// Each partition has enough batches to take all five in-flight requests of the broker.
+    @Test func `all partitions of a broker share the requests that retry after a timeout`() throws {
+        var (client, producer) = (ClientTestHarness.configuration, ProducerConfiguration())
+        client.requestTimeout = .seconds(5)
+        producer.batchBytes = 100
+        var cluster = ClientTestHarness.Cluster()
+        cluster.topics["t"] = [1, 1]
+        var harness = ClientTestHarness(cluster, configuration: client, producer: producer)
+        for index in Int32(0)..<20 {
+            _ = try harness.send("t", index % 2, value: String(repeating: "x", count: 60))
+        }
+        try harness.advanceTime(by: .seconds(2))
+        for _ in 0..<4 {
+            let partitionCounts = try harness.pendingRequests.map { try harness.batches($0).count }
+            #expect(partitionCounts == [2, 2, 2, 2, 2])
+            harness.pendingRequests = []
+            try harness.advanceTime(by: .milliseconds(5_500))
+        }
+    }
+}
