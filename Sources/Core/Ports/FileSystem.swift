@@ -195,8 +195,8 @@ public protocol Flusher: AnyObject, Sendable {
     /// in order, after all previously requested syncs.
     func perform(_ work: @escaping @Sendable () -> Void)
 
-    /// The start time of the oldest running fsync, or of the other work that the queued fsyncs wait for. Nil if no
-    /// fsync is pending. Thread-safe.
+    /// The start time of the oldest running fsync, or of the other work that the queued fsyncs wait for. Each fsync
+    /// that this work completes restarts the time. Nil if no fsync is pending. Thread-safe.
     var busySince: Instant? { get }
 
     /// Changes the number of dirty files that the journal protects and that a later round will sync. The flusher avoids

@@ -26,9 +26,10 @@ public struct FlushQueue: Sendable {
         public let work: (@Sendable () -> Void)?
         /// The number of files and directories to sync, including duplicates.
         fileprivate let count: Int
-        /// The time at which syncing started, or nil once the sync requests are complete.
-        fileprivate var syncingSince: Instant?
-        fileprivate let began: Instant
+        /// True until the sync requests are complete.
+        fileprivate var isSyncing: Bool
+        /// The time at which the batch started, or at which it last completed an fsync.
+        fileprivate var lastProgress: Instant
     }
 
     private var requests: [Request] = []
@@ -40,13 +41,13 @@ public struct FlushQueue: Sendable {
 
     public init() {}
 
-    /// The start time of the oldest running sync.
-    public var busySince: Instant? { running.first?.syncingSince }
+    /// The earliest time since which a batch has been syncing without completing an fsync.
+    public var busySince: Instant? { running.filter(\.isSyncing).map(\.lastProgress).min() }
 
-    /// The start time of the running batch that pending syncs wait for, or nil if no sync is pending. The batch may be
-    /// syncing or running other blocking work.
+    /// The time since which pending syncs have waited for a batch that has completed no fsync, or nil if no sync is
+    /// pending. The batch may be syncing or running other blocking work.
     public var blockedSince: Instant? {
-        busySince ?? (requests.isEmpty ? nil : running.first?.began)
+        busySince ?? (requests.isEmpty ? nil : running.first?.lastProgress)
     }
 
     /// True if any sync request or other blocking task is queued.
@@ -70,18 +71,25 @@ public struct FlushQueue: Sendable {
         batchCount += 1
         let batch = SyncBatch(
             number: batchCount, requests: requests, work: work.isEmpty ? nil : work.removeFirst(),
-            count: requestedCount, syncingSince: requests.isEmpty ? nil : now, began: now)
+            count: requestedCount, isSyncing: !requests.isEmpty, lastProgress: now)
         requests = []
         requestedCount = 0
         running.append(batch)
         return batch
     }
 
+    /// Records that `batch` has completed an fsync, either for a sync request or in its other work. A batch can run
+    /// several fsyncs in sequence, and their total time must not count as one stalled sync.
+    public mutating func recordProgress(of batch: SyncBatch, at now: Instant) {
+        guard let index = running.firstIndex(where: { $0.number == batch.number }) else { return }
+        running[index].lastProgress = max(running[index].lastProgress, now)
+    }
+
     /// Marks the fsyncs of the running batch as complete, so that the batch's other work does not count as sync time.
     /// Exactly one batch must be running.
     public mutating func markSyncsComplete() {
         precondition(running.count == 1, "other work must not overlap another batch")
-        running[0].syncingSince = nil
+        running[0].isSyncing = false
     }
 
     public mutating func end(_ batch: SyncBatch) { running.removeAll { $0.number == batch.number } }

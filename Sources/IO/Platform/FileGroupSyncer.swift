@@ -57,7 +57,7 @@ final class FileGroupSyncer: Sendable {
     }
 
     /// Syncs each distinct file and then each distinct path in the requests. Returns the first failure of each request.
-    func sync(_ requests: [FlushQueue.Request]) -> [FileError?] {
+    func sync(_ requests: [FlushQueue.Request], _ progress: LinuxFlusher.Progress) -> [FileError?] {
         if requests.isEmpty { return [] }
         if requests.count == 1, requests[0].files.count == 1, requests[0].paths.isEmpty {
             return [Self.failure(of: requests[0].files[0])]
@@ -76,7 +76,7 @@ final class FileGroupSyncer: Sendable {
                 paths.append(path)
             }
         }
-        let outcome = sync(distinct: files, paths)
+        let outcome = sync(distinct: files, paths, progress)
         return requests.map { request in
             let ofFiles = request.files.lazy.compactMap { file in
                 filePlaces[ObjectIdentifier(file)].flatMap { outcome.files[$0] }
@@ -90,14 +90,14 @@ final class FileGroupSyncer: Sendable {
     }
 
     private func sync(
-        distinct files: [any File], _ paths: [SyncPath]
+        distinct files: [any File], _ paths: [SyncPath], _ progress: LinuxFlusher.Progress
     ) -> (files: [FileError?], paths: [FileError?]) {
         guard let root,
             Self.shouldUseSyncfs(
                 count: files.count + paths.count,
                 deferredCount: deferredFiles.load(ordering: .relaxed),
                 dirtyBytes: martlet_dirty_bytes)
-        else { return syncEach(files, paths) }
+        else { return syncEach(files, paths, progress) }
         let result = Int64(martlet_syncfs(root.descriptor))
         let ofFiles = files.map { file in
             // `syncfs` does not cover files on another device or other `File` implementations.
@@ -125,13 +125,20 @@ final class FileGroupSyncer: Sendable {
     /// Syncs the files concurrently, and then the paths. Each sync needs several disk round trips, and concurrent syncs
     /// share journal commits and cache flushes.
     private func syncEach(
-        _ files: [any File], _ paths: [SyncPath]
+        _ files: [any File], _ paths: [SyncPath], _ progress: LinuxFlusher.Progress
     ) -> (files: [FileError?], paths: [FileError?]) {
         if files.count > FlushQueue.maxConcurrentSyncs {
             for case let file as LinuxFile in files { file.startWriteback() }
         }
-        let ofFiles = threads.map(files) { Self.failure(of: $0) }
-        return (ofFiles, threads.map(paths) { Self.failure(of: $0) })
+        let ofFiles = threads.map(files) { file in
+            defer { progress.syncCompleted() }
+            return Self.failure(of: file)
+        }
+        let ofPaths = threads.map(paths) { path in
+            defer { progress.syncCompleted() }
+            return Self.failure(of: path)
+        }
+        return (ofFiles, ofPaths)
     }
 
     /// Whether to use `syncfs` for a group of `count` files and directories. It needs only one journal commit, but it

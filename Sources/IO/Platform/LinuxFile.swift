@@ -301,6 +301,7 @@ public final class LinuxFile: PageCachedFile {
         try using("fdatasync") { raw throws(FileError) in
             try checked(Int64(martlet_fdatasync(raw)), "fdatasync", path)
         }
+        LinuxFlusher.Progress.ofCurrentTask?.syncCompleted()
     }
 
     /// Starts asynchronous writeback, so that the I/O of several files overlaps even if they are synced one by one.

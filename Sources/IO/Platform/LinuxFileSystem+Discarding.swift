@@ -37,6 +37,7 @@ extension LinuxFileSystem {
             rest = (rest - 1) / Self.bytesPerStep * Self.bytesPerStep
             // The file is already unlinked. If a step fails, the kernel frees the remainder on close.
             guard ftruncate(file.raw, Int(rest)) == 0, martlet_fsync(file.raw) == 0 else { return }
+            LinuxFlusher.Progress.ofCurrentTask?.syncCompleted()
         }
     }
 

@@ -79,6 +79,7 @@ public final class LinuxFileSystem: FileSystem {
     public func syncDirectory(_ path: String) throws(FileError) {
         let directory = OwnedDescriptor(adopting: try descriptor(path, O_RDONLY | O_DIRECTORY))
         try checked(Int64(martlet_fsync(directory.raw)), "fsync", path)
+        LinuxFlusher.Progress.ofCurrentTask?.syncCompleted()
     }
 
     public func modificationTime(_ path: String) throws(FileError) -> Timestamp {

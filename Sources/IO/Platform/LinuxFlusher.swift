@@ -12,6 +12,20 @@ internal import Synchronization
 ///
 /// Threads start on demand. After the flusher is deallocated, they finish the pending requests and exit.
 public final class LinuxFlusher: Flusher {
+    /// The reporter of the fsyncs that one running batch completes.
+    struct Progress: Sendable {
+        /// The reporter for the blocking task that runs on the current thread, or nil if no such task runs.
+        @TaskLocal static var ofCurrentTask: Progress?
+
+        fileprivate let flusher: LinuxFlusher
+        fileprivate let batch: FlushQueue.SyncBatch
+
+        func syncCompleted() {
+            let now = SystemClock.monotonic()
+            flusher.queue.withLock { $0.recordProgress(of: batch, at: now) }
+        }
+    }
+
     private let queue = Mutex(FlushQueue())
     private let threads = WorkerPool(name: "flusher", threadsMax: FlushQueue.maxConcurrentSyncs)
     private let group: FileGroupSyncer
@@ -57,14 +71,16 @@ public final class LinuxFlusher: Flusher {
     }
 
     private func run(_ batch: FlushQueue.SyncBatch) {
+        let progress = Progress(flusher: self, batch: batch)
         // Post the completions before ending the sync batch, so that a failure is delivered before the success of a
         // later sync of the same file.
-        for (request, failure) in zip(batch.requests, group.sync(batch.requests)) {
+        for (request, failure) in zip(batch.requests, group.sync(batch.requests, progress)) {
             let completion = request.completion
             request.loop.post { completion(failure) }
         }
         guard let work = batch.work else { return }
+        progress.syncCompleted()
         queue.withLock { $0.markSyncsComplete() }
-        work()
+        Progress.$ofCurrentTask.withValue(progress, operation: work)
     }
 }

@@ -90,6 +90,18 @@ final class FlushQueueTests {
         #expect(queue.busySince == nil)
     }
 
+    @Test func `each completed fsync restarts the time for which its batch counts as busy`() throws
+    {
+        requestSync(0..<2)
+        let first = try #require(begin(at: 10))
+        requestSync(2..<3)
+        let second = try #require(begin(at: 20))
+        queue.recordProgress(of: first, at: Instant(nanoseconds: 30))
+        let whileSecondRuns = queue.busySince
+        queue.end(second)
+        #expect([whileSecondRuns, queue.busySince] == [20, 30].map { Instant(nanoseconds: $0) })
+    }
+
     @Test
     func `the flusher reports itself as blocked only while a sync waits behind a blocking task`() {
         queue.add {}

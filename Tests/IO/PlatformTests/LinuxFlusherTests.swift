@@ -201,6 +201,49 @@ struct LinuxFlusherTests {
         #expect(try done.take() == "slow")
     }
 
+    @Test func `each fsync of a blocking task restarts the time that waiting syncs count as busy`()
+        throws
+    {
+        let loop = try RunningLoop()
+        let flusher = LinuxFlusher(for: directory.path)
+        let (file, files, path) = (try make(1)[0], directory.files, directory.path)
+        let seen = BlockingTestQueue<[Instant?]>()
+        flusher.perform { [loop = loop.loop] in
+            flusher.sync([file], on: loop) { _ in }
+            var times = [flusher.busySince]
+            do throws(FileError) {
+                try file.sync()
+                times.append(flusher.busySince)
+                try files.syncDirectory(path)
+                times.append(flusher.busySince)
+            } catch {
+                Issue.record(error)
+            }
+            seen.put(times)
+        }
+        let times = try seen.take().compactMap { $0 }
+        #expect(Set(times).count == 3 && times == times.sorted())
+    }
+
+    @Test
+    func `a completed fsync restarts the time for which the rest of its batch counts as busy`()
+        throws
+    {
+        let loop = try RunningLoop()
+        let flusher = LinuxFlusher(for: directory.path("no file system to sync"))
+        let files = (0..<2).map { _ in SlowFile() }
+        let done = BlockingTestQueue<FileError?>()
+        flusher.sync(files, on: loop.loop) { done.put($0) }
+        for file in files { try file.begun.take() }
+        let began = flusher.busySince
+        files[0].release.put(nil)
+        let deadline = SystemClock.monotonic() + .seconds(10)
+        while flusher.busySince == began, SystemClock.monotonic() < deadline {}
+        #expect(flusher.busySince != began)
+        files[1].release.put(nil)
+        #expect(try done.take() == nil)
+    }
+
     @Test func `blocking flusher tasks run in order, after the syncs requested before them`() throws
     {
         let loop = try RunningLoop()

@@ -8,18 +8,29 @@ import Testing
 
 @Suite("Correlated slowness")
 struct SlownessTests {
-    /// With syncs of several seconds, many other seeds fail. See "Open findings" in docs/testing.md.
     @Test(arguments: [
-        (SlowdownCondition.disks(sync: .milliseconds(400)), 1 as UInt64),
-        (.disks(sync: .seconds(3)), 25), (.links(roundTrip: .seconds(2)), 1),
-        (.nameServer(lookup: .seconds(5)), 1), (.stalledDisks(.seconds(8)), 1),
+        SlowdownCondition.disks(sync: .milliseconds(400)), .disks(sync: .seconds(3)),
+        .links(roundTrip: .seconds(2)), .nameServer(lookup: .seconds(5)),
+        .stalledDisks(.seconds(8)),
     ])
     func `the cluster stays available and fails over while all nodes are slow`(
-        slowness: SlowdownCondition, seed: UInt64
+        slowness: SlowdownCondition
     ) {
-        let run = SlowClusterScenario(seed: seed, slowness)
+        let run = SlowClusterScenario(seed: 1, slowness)
         run.execute()
         run.cluster.expectNoViolation()
+    }
+
+    /// A checkpoint needs two syncs, and can follow the syncs of files and of directories in the same flusher batch.
+    @Test func `several slow syncs in sequence do not count as a disk stall`() {
+        var plan = ClusterSpec.separate(controllers: 1, brokers: 3)
+        plan.settings = ["log.flush.offset.checkpoint.interval.ms=10000"]
+        let fixture = ScenarioFixture(5, plan, interval: .milliseconds(500))
+        for node in fixture.cluster.nodes where node.role.isBroker {
+            node.disk.extraSyncLatency = .seconds(4)
+        }
+        fixture.cluster.time.advance(.seconds(40))
+        #expect(fixture.cluster.timeline.last(.max) { $0.contains("flushStalled") }.isEmpty)
     }
 
     @Test func `brokers rejoin after a disk stall that did not affect the controller`() {

@@ -68,7 +68,7 @@ final class SimulatedFile: File, @unchecked Sendable {
 
     func sync() throws(FileError) {
         try check("fdatasync")
-        disk.time.spend(disk.randomSyncLatency())
+        disk.waitForSync()
         try finishSync(file.mark)
     }
 

@@ -126,7 +126,7 @@ public final class SimulatedFileSystem: FileSystem, @unchecked Sendable {
     public func syncDirectory(_ path: String) throws(FileError) {
         try check("fsync", path)
         guard let directory = disk.directory(at: path) else { throw missing("fsync", path) }
-        disk.time.spend(disk.randomSyncLatency())
+        disk.waitForSync()
         try failIfDiskFails("fsync", path)
         disk.synced(directory)
         try check("fsync", path)

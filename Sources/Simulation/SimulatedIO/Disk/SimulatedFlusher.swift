@@ -14,6 +14,9 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
     private let thread: Int
     private var queue = FlushQueue()
     private var isArmed = false
+    /// The times at which the fsyncs of the latest blocking task complete. The simulator runs the whole task at once,
+    /// so these times can be in the future.
+    fileprivate var taskSyncEnds: [Instant] = []
 
     init(
         _ system: SimulatedFileSystem, _ disk: SimulatedDisk, _ process: SimulatedProcess,
@@ -27,7 +30,11 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
         process.atEnd { [weak self] in self?.queue = FlushQueue() }
     }
 
-    var busySince: Instant? { queue.blockedSince }
+    var busySince: Instant? {
+        queue.blockedSince.map { since in
+            max(since, taskSyncEnds.last { $0 <= time.now } ?? since)
+        }
+    }
 
     func sync(
         _ files: [any File], paths: [SyncPath], on loop: any EventLoop,
@@ -72,6 +79,7 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
             time.schedule(at: stalledUntil) { self.finish(turn, marked) }
             return
         }
+        queue.recordProgress(of: turn, at: time.now)
         let ofFiles = marked.map { files in
             Self.firstFailure(of: files) { begun throws(FileError) in
                 try begun.file.finishSync(begun.mark)
@@ -100,6 +108,7 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
         guard process.mayRun(orLater: { [self] in notifyCompletion(turn, failures) }) else {
             return
         }
+        queue.recordProgress(of: turn, at: time.now)
         for (request, failure) in zip(turn.requests, failures) {
             let completion = request.completion
             request.loop.post { completion(failure) }
@@ -116,6 +125,7 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
             time.schedule(at: hangsUntil) { self.performWork(of: turn) }
             return
         }
+        taskSyncEnds = []
         let spent = time.run(as: self, work)
         time.schedule(after: spent + .microseconds(1)) { self.end(turn) }
     }
@@ -130,5 +140,13 @@ final class SimulatedFlusher: Flusher, @unchecked Sendable {
             preconditionFailure("a simulated flusher requires a SimulatedFile")
         }
         return file
+    }
+}
+
+extension SimulatedDisk {
+    /// Delays the running task by the latency of one fsync.
+    func waitForSync() {
+        time.spend(randomSyncLatency())
+        (time.current as? SimulatedFlusher)?.taskSyncEnds.append(time.now + time.lag)
     }
 }
