@@ -46,7 +46,11 @@ struct RemoteSegmentScanner: Sendable {
 
     /// Checks the next bytes of the segment. The bytes may end anywhere, even inside a batch or its header. The scanner
     /// buffers at most one batch header between calls.
-    mutating func scan(_ bytes: SharedBytes) throws(Damage) {
+    ///
+    /// - Parameter checked: Receives the header of each batch that has passed the checks.
+    mutating func scan(_ bytes: SharedBytes, checked: (RecordBatchHeader) -> Void = { _ in })
+        throws(Damage)
+    {
         var index = 0
         while index < bytes.count {
             let neededEnd = batchStart + (current?.header.sizeInBytes ?? RecordBatchHeader.size)
@@ -60,6 +64,7 @@ struct RemoteSegmentScanner: Sendable {
             if current == nil, position == neededEnd { try decodeHeader() }
             if let (header, checksum) = current, position == batchStart + header.sizeInBytes {
                 try check(header, checksum: checksum)
+                checked(header)
                 (batchStart, nextOffset, current) = (position, header.nextOffset, nil)
             }
         }

@@ -13,7 +13,14 @@ public struct DescribedSegment: Sendable {
 
 /// The methods that confirm the end offset in a manifest, which has no checksum (decision 0466).
 extension RemoteStorageManager {
-    /// The sizes in bytes of the first request and the largest request in the search for a segment's last batch.
+    /// A batch whose header has been read. The CRC of the batch has not been verified.
+    struct FoundBatch: Sendable {
+        let header: RecordBatchHeader
+        let position: Int
+        let manifest: SegmentManifest
+    }
+
+    /// The sizes in bytes of the first request and the largest request in the search for a batch.
     private static let headerSearchBytes = (first: 8 << 10, largest: 8 << 20)
 
     /// Derives the metadata of a listed segment, as `readMetadata` does, and confirms its end offset.
@@ -28,8 +35,8 @@ extension RemoteStorageManager {
             guard case .success(let stated) = result,
                 !segment.partitionStartOffsets.contains(stated.offsets.upperBound)
             else { return completion(result.map { DescribedSegment(metadata: $0, damage: nil) }) }
-            readLastOffset(of: RemoteSegment(name: segment.name)) { [self] result in
-                switch result {
+            findBatch(at: Offset(.max), of: RemoteSegment(name: segment.name)) { [self] result in
+                switch result.map(\.header.lastOffset) {
                 case .success(let last):
                     completion(.success(describe(stated, named: segment.name, endingAt: last)))
                 // The check needs the encryption key. Every read of the segment reports the missing key.
@@ -62,9 +69,11 @@ extension RemoteStorageManager {
         return DescribedSegment(metadata: corrected, damage: damage)
     }
 
-    /// Finds the last offset of a segment's last batch. The search starts at the last entry of the offset index.
-    private func readLastOffset(of segment: RemoteSegment, completion: @escaping Completion<Offset>)
-    {
+    /// Finds the first batch that ends at or above `offset`, or the last batch if the segment ends earlier. The search
+    /// starts at the last entry of the offset index that lies below `offset`.
+    func findBatch(
+        at offset: Offset, of segment: RemoteSegment, completion: @escaping Completion<FoundBatch>
+    ) {
         readManifest(of: segment) { [self] result in
             switch result {
             case .failure(let error): completion(.failure(error))
@@ -73,11 +82,15 @@ extension RemoteStorageManager {
                     switch result {
                     case .failure(let error): completion(.failure(error))
                     case .success(let index):
-                        // An entry has eight bytes, and ends with the position of its batch.
-                        let end = index.count / 8 * 8
-                        let indexed = end == 0 ? 0 : Int(index.integer(at: end - 4, as: Int32.self))
-                        readLastOffset(
-                            in: manifest,
+                        // An entry has eight bytes: the relative offset and the position of its batch.
+                        let relative = offset - segment.name.startOffset
+                        let entry = (0..<index.count / 8).last {
+                            Int64(index.integer(at: 8 * $0, as: Int32.self)) < relative
+                        }
+                        let indexed =
+                            entry.map { Int(index.integer(at: 8 * $0 + 4, as: Int32.self)) } ?? 0
+                        findBatch(
+                            at: offset, in: manifest,
                             from: (0..<manifest.segmentSize).contains(indexed) ? indexed : 0,
                             count: Self.headerSearchBytes.first, completion: completion)
                     }
@@ -86,11 +99,10 @@ extension RemoteStorageManager {
         }
     }
 
-    /// Follows the batch headers from `start` to the end of the segment. Each request is twice as large as the previous
-    /// request.
-    private func readLastOffset(
-        in manifest: SegmentManifest, from start: Int, count: Int,
-        completion: @escaping Completion<Offset>
+    /// Follows the batch headers from `start` on. Each request is twice as large as the previous request.
+    private func findBatch(
+        at offset: Offset, in manifest: SegmentManifest, from start: Int, count: Int,
+        completion: @escaping Completion<FoundBatch>
     ) {
         readRange(start..<start + count, of: manifest) { [self] result in
             let bytes: SharedBytes
@@ -106,8 +118,11 @@ extension RemoteStorageManager {
                     guard header.sizeInBytes <= available else {
                         throw .truncated(needed: header.sizeInBytes, available: available)
                     }
-                    if header.sizeInBytes == available {
-                        return completion(.success(header.lastOffset))
+                    if header.sizeInBytes == available || header.lastOffset >= offset {
+                        return completion(
+                            .success(
+                                FoundBatch(
+                                    header: header, position: start + index, manifest: manifest)))
                     }
                     index += header.sizeInBytes
                 } while index + RecordBatchHeader.size <= bytes.count
@@ -115,8 +130,8 @@ extension RemoteStorageManager {
                 let reason = "the batch at position \(start + index) is invalid: \(error)"
                 return completion(.failure(.corrupt(key: manifest.logKey, reason: reason)))
             }
-            readLastOffset(
-                in: manifest, from: start + index,
+            findBatch(
+                at: offset, in: manifest, from: start + index,
                 count: min(2 * count, Self.headerSearchBytes.largest), completion: completion)
         }
     }

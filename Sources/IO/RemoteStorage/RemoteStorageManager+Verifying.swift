@@ -1,7 +1,8 @@
 internal import Bytes
-internal import LogStorage
-internal import Model
+public import LogStorage
+public import Model
 internal import Ports
+internal import Records
 public import RemoteLogMetadata
 
 /// The methods that download a segment and compare it with its metadata (decision 0464). Each method fails with an
@@ -12,12 +13,32 @@ extension RemoteStorageManager {
     /// The preferred number of bytes of records that one request reads.
     private static let scanBytes = 8 << 20
 
-    /// Verifies the manifest, the indexes and every batch of a segment.
+    /// The progress of the comparison of a segment with a replica's local batches.
+    private struct Comparison: Sendable {
+        /// The local batches, or nil if the comparison has ended.
+        var localCopy: LocalCopy?
+        var firstDifference: Offset?
+        var failure: LogError?
+
+        mutating func add(_ batch: RecordBatchHeader) {
+            do throws(LogError) {
+                guard let offset = try localCopy?.findDifference(from: batch) else { return }
+                firstDifference = offset
+            } catch {
+                failure = error
+            }
+            localCopy = nil
+        }
+    }
+
+    /// Verifies the manifest, the indexes and every batch of a segment, and compares the batches with `localCopy`
+    /// (decision 0482).
     ///
-    /// - Parameter progressed: Called on a thread of the store after each download of records.
+    /// - Parameter completion: Receives the first offset at which the segment is intact but has other records than
+    ///   `localCopy`, or nil if there is no such offset.
     public func verify(
         _ segment: RemoteSegmentMetadata, at objects: RemoteSegment,
-        progressed: @escaping @Sendable () -> Void = {}, completion: @escaping Completion<Void>
+        against localCopy: LocalCopy? = nil, completion: @escaping Completion<Offset?>
     ) {
         readVerified(RemoteIndexKind.allCases, of: segment, at: objects, orFail: completion) {
             [self] manifest, indexes in
@@ -28,7 +49,7 @@ extension RemoteStorageManager {
                 return completion(.failure(.corrupt(key: key, reason: reason)))
             }
             let scanner = RemoteSegmentScanner(segment, offsetIndex: indexes[.offset] ?? .empty)
-            scan(manifest, with: scanner, progressed: progressed, completion: completion)
+            scan(manifest, with: scanner, Comparison(localCopy: localCopy), completion: completion)
         }
     }
 
@@ -43,9 +64,9 @@ extension RemoteStorageManager {
         }
     }
 
-    private func readVerified(
+    private func readVerified<Value>(
         _ kinds: [RemoteIndexKind], of segment: RemoteSegmentMetadata, at objects: RemoteSegment,
-        orFail fail: @escaping Completion<Void>,
+        orFail fail: @escaping Completion<Value>,
         then next: @escaping @Sendable (SegmentManifest, Indexes) -> Void
     ) {
         readManifest(of: objects) { [self] result in
@@ -66,9 +87,9 @@ extension RemoteStorageManager {
         }
     }
 
-    private func readIndexes(
+    private func readIndexes<Value>(
         _ kinds: ArraySlice<RemoteIndexKind>, of manifest: SegmentManifest, after earlier: Indexes,
-        orFail fail: @escaping Completion<Void>, then next: @escaping @Sendable (Indexes) -> Void
+        orFail fail: @escaping Completion<Value>, then next: @escaping @Sendable (Indexes) -> Void
     ) {
         guard let kind = kinds.first else { return next(earlier) }
         readIndex(kind, of: manifest) { [self] result in
@@ -107,9 +128,15 @@ extension RemoteStorageManager {
 
     private func scan(
         _ manifest: SegmentManifest, with scanner: RemoteSegmentScanner,
-        progressed: @escaping @Sendable () -> Void, completion: @escaping Completion<Void>
+        _ comparison: Comparison, completion: @escaping Completion<Offset?>
     ) {
-        guard !scanner.isFinished else { return completion(.success(())) }
+        if let failure = comparison.failure {
+            let cause = ObjectStorageError(
+                .unreadableContent, "The local log cannot be read: \(failure)")
+            return completion(.failure(.store(cause)))
+        }
+        // The scan continues after a difference, because a later batch can show that the object is corrupt.
+        guard !scanner.isFinished else { return completion(.success(comparison.firstDifference)) }
         // Each request reads whole chunks, so that no chunk is downloaded twice.
         let unit = manifest.isTransformed ? manifest.chunkSize : 1
         let range = scanner.position..<scanner.position + max(Self.scanBytes / unit, 1) * unit
@@ -117,15 +144,14 @@ extension RemoteStorageManager {
             switch result {
             case .failure(let error): completion(.failure(error))
             case .success(let pieces):
-                var next = scanner
+                var (next, comparison) = (scanner, comparison)
                 do throws(RemoteSegmentScanner.Damage) {
-                    for piece in pieces { try next.scan(piece) }
+                    for piece in pieces { try next.scan(piece) { comparison.add($0) } }
                 } catch {
                     return completion(
                         .failure(.corrupt(key: manifest.logKey, reason: error.description)))
                 }
-                progressed()
-                scan(manifest, with: next, progressed: progressed, completion: completion)
+                scan(manifest, with: next, comparison, completion: completion)
             }
         }
     }

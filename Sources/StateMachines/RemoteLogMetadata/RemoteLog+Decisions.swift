@@ -127,7 +127,10 @@ extension RemoteLog {
     /// Returns true if `segment` is damaged, and intact segments have all its records at and above `start`. The leader
     /// deletes such a segment, so that a rebuilt index does not prefer it to the intact segments.
     private func isReplaced(_ segment: RemoteSegmentMetadata, from start: Offset) -> Bool {
-        guard list.isDamaged(segment) else { return false }
+        // A segment with other records may be the only copy of another cluster's records.
+        guard list.isDamaged(segment), !list.hasOtherRecords(segment) else {
+            return false
+        }
         var offset = max(segment.startOffset, start)
         while offset <= segment.endOffset {
             guard let part = preferredPart(at: offset) else { return false }

@@ -169,7 +169,7 @@ extension RemoteSegmentList {
     public func followerStarts(atOrAbove offset: Offset, countMax: Int) -> [RemoteSegmentMetadata] {
         guard offset > .zero else { return [] }
         let found = segments(reaching: offset - 1).filter {
-            $0.state == .copyFinished && $0.offsets.upperBound >= offset
+            $0.state == .copyFinished && $0.offsets.upperBound >= offset && !hasOtherRecords($0)
         }
         return Array(found.sorted { endOrder(of: $0) < endOrder(of: $1) }.prefix(countMax))
     }
@@ -184,7 +184,7 @@ extension RemoteLog {
         let end = localOffsets.upperBound
         let ownEpoch = epochs.last { $0.startOffset < end }?.epoch ?? LeaderEpoch.none
         let finished = list.segments.filter {
-            $0.state == .copyFinished && $0.lastEpoch <= leaderEpoch
+            $0.state == .copyFinished && $0.lastEpoch <= leaderEpoch && !list.hasOtherRecords($0)
         }
         func order(_ segment: RemoteSegmentMetadata) -> (LeaderEpoch, Offset, Int) {
             (segment.lastEpoch, segment.endOffset, list.isDamaged(segment) ? 0 : 1)
@@ -199,7 +199,7 @@ extension RemoteLog {
     public func segmentBeforeLocalLog() -> RemoteSegmentMetadata? {
         guard localOffsets.lowerBound > .zero else { return nil }
         let matching = list.finishedSegments(containing: localOffsets.lowerBound - 1).filter {
-            matchingEnd(of: $0) == $0.offsets.upperBound
+            matchingEnd(of: $0) == $0.offsets.upperBound && !list.hasOtherRecords($0)
         }
         return matching.min { list.endOrder(of: $0) < list.endOrder(of: $1) }
     }

@@ -55,9 +55,19 @@ public struct RemoteSegmentList: Sendable {
     /// Returns the recorded condition of a segment. A segment without a recorded condition counts as intact.
     public func condition(of id: UUID) -> SegmentCondition { conditions[id] ?? .intact }
 
-    /// Returns true if a replica has found that an object of `segment` is missing or corrupt (decision 0464).
+    /// True if another cluster is known to have uploaded segments of this partition.
+    public var hasForeignSegments: Bool { conditions.values.contains(.foreign) }
+
+    /// Returns true if a replica has found that an object of `segment` is missing or corrupt (decision 0464), or that
+    /// the segment has other records than the leader's log (decision 0482).
     public func isDamaged(_ segment: RemoteSegmentMetadata) -> Bool {
         conditions[segment.id] != nil
+    }
+
+    /// Returns true if a leader has found that `segment` has other records than its log. No log continues after such a
+    /// segment.
+    func hasOtherRecords(_ segment: RemoteSegmentMetadata) -> Bool {
+        conditions[segment.id] == .otherRecords
     }
 
     /// Returns a key that orders segments by their end offsets, and an intact segment before a damaged segment.

@@ -103,8 +103,16 @@ public struct RemoteSegmentMetadata: Sendable {
     /// The CRC-32C of the transaction index, or nil if the index is empty or Apache Kafka has uploaded the segment.
     var transactionIndexChecksum: UInt32? { details?.transactionIndexChecksum }
 
+    /// Returns the highest offset at which both segments have the same leader epoch, or nil if there is no such offset.
+    public func lastOffset(sharedWith other: RemoteSegmentMetadata) -> Offset? {
+        let epochStarts = (leaderEpochs + other.leaderEpochs).map(\.startOffset)
+        return ([min(endOffset, other.endOffset)] + epochStarts.map { $0 - 1 }).filter {
+            epoch(at: $0) != nil && epoch(at: $0) == other.epoch(at: $0)
+        }.max()
+    }
+
     /// Returns the leader epoch of the record at `offset`, or nil if the segment does not contain the offset.
-    func epoch(at offset: Offset) -> LeaderEpoch? {
+    public func epoch(at offset: Offset) -> LeaderEpoch? {
         offset > endOffset ? nil : leaderEpochs.last { $0.startOffset <= offset }?.epoch
     }
 }

@@ -10,6 +10,9 @@ public enum SegmentCondition: Int8, Sendable {
     case corruptObject
     /// Another cluster has uploaded the segment, at offsets and leader epochs that this cluster uses for other records.
     case foreign
+    /// The segment is indexed and its objects are intact, but a leader has other records at the same offsets and leader
+    /// epochs (decision 0482).
+    case otherRecords
 
     /// The segment ID of the events that record a condition. No segment has this ID, so Apache Kafka ignores the
     /// events. The custom metadata of such an event contains the ID of the affected segment, and the condition.

@@ -73,10 +73,11 @@ struct RestoreAttachment: Sendable {
         let keys = bucket.manager.keys
         let prefix = keys.topicPrefix(topic: log.partition.topic.text, topicID: log.topicID.uuid)
         let inventory = BucketInventory(try await bucket.listObjects(prefix: prefix), keys: keys)
-        guard let topic = try await bucket.readTopics(of: inventory.segments).first else {
+        guard let listed = try await bucket.readTopics(of: inventory.segments).first else {
             return []
         }
-        report += topic.damage.map { "Warning: \(topic.label): \($0)" }
+        let topic = try await bucket.removingConflicts(from: listed)
+        report += (topic.damage + topic.conflicts).map { "Warning: \(topic.label): \($0)" }
         return topic.segments
     }
 

@@ -20,6 +20,8 @@ package struct StoredTopic {
     package var segments: [Segment] = []
     /// One sentence for each segment that has a manifest but is damaged.
     package var damage: [String] = []
+    /// One sentence for each pair of segments that have different records at the same offset and leader epoch.
+    package var conflicts: [String] = []
     /// The keys of the objects that belong to a segment without a manifest. An interrupted upload leaves such objects.
     var unfinishedKeys: [String] = []
     /// The segments to which `unfinishedKeys` belong.
@@ -96,7 +98,7 @@ package struct StoredTopic {
 
     /// The lines that report the objects which are not part of an intact segment.
     package var findings: [String] {
-        damage.map { "\(label): \($0)" }
+        (damage + conflicts).map { "\(label): \($0)" }
             + unfinishedKeys.map {
                 "\(label): The object \($0) is ignored, because it has no manifest."
             }
@@ -151,6 +153,38 @@ extension Bucket {
             }
         }
         return topics.sorted { $0.key < $1.key }.map(\.value)
+    }
+
+    /// Returns `topic` without the segments that conflict with each other or with the indexed segments of their
+    /// partition, and lists these conflicts in the result (decision 0483).
+    ///
+    /// - Parameters:
+    ///   - isCompared: Returns false for a segment that the caller does not use.
+    ///   - indexed: Returns the indexed segments of a partition.
+    package func removingConflicts(
+        from topic: StoredTopic,
+        among isCompared: (StoredTopic.Segment) -> Bool = { !$0.listed.isDeleted },
+        indexed: (Int32) -> [LocatedSegment] = { _ in [] }
+    ) async throws(ToolFailure) -> StoredTopic {
+        var conflicts: [SegmentConflict] = []
+        for (number, segments) in topic.partitions(where: isCompared) {
+            let located = segments.map {
+                LocatedSegment($0.metadata, at: RemoteSegment(name: $0.listed.name))
+            }
+            let known = indexed(number)
+            do throws(RemoteStorageError) {
+                conflicts += try await perform {
+                    $0.findConflicts(of: located, with: known, completion: $1)
+                }
+            } catch {
+                throw .failed("The bucket cannot be read: \(error.description)")
+            }
+        }
+        let rejected = Set(conflicts.flatMap(\.rejected))
+        var result = topic
+        result.segments.removeAll { rejected.contains($0.metadata.id) }
+        result.conflicts = conflicts.map(\.description)
+        return result
     }
 
     private typealias Outcome = Result<DescribedSegment, RemoteStorageError>

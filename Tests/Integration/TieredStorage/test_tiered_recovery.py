@@ -311,6 +311,75 @@ class Rebuilding(BucketTestCase):
         self.assertEqual(list(read_numbers(second.client, "orders").values())[26:], list(range(1_000, 1_012)))
 
 
+class TwoHistories(BucketTestCase):
+    """The original cluster and a writable copy continue the same log with the same leader epoch."""
+
+    OWN_RECORDS = [*range(30), *range(1_000, 1_004)]
+
+    def setUp(self):
+        super().setUp()
+        self.cluster.create_tiered_topic("orders", 30)
+        self.node.terminate(TIMEOUT)
+        self.original, self.copy = self.cluster, self.new_cluster(port_base=PORT_BASE + 10)
+        node = self.copy.nodes[1]
+        shutil.copytree(self.data, node.properties["log.dirs"], dirs_exist_ok=True)
+        node.write_config()
+        node.start()
+        self.start()
+        node.wait_ready(TIMEOUT)
+        self.copy.fill("orders", range(1_000, 1_004))
+        self.original.fill("orders", range(30, 110))
+        eventually(lambda: local_segments(self.node, "orders") == [104], "the uploads of the original")
+        self.node.terminate(TIMEOUT)
+        self.cluster, self.node, self.data = self.copy, node, node.properties["log.dirs"]
+        self.objects_of_original = objects_in(self.bucket, "orders", "log")[1:]
+
+    def assert_copy_has(self, numbers):
+        self.assertEqual(list(read_numbers(self.copy.client, "orders").values()), numbers)
+
+    def test_a_copy_keeps_its_records_and_the_tools_name_the_conflicting_objects(self):
+        conflicting = os.path.relpath(self.objects_of_original[0], self.bucket)
+        self.copy.kill_and_restart(TIMEOUT)
+        self.assert_copy_has(self.OWN_RECORDS)
+        self.assertIn(
+            f"{conflicting} has other records than this log at offset 33", pathlib.Path(self.node.log).read_text()
+        )
+
+        self.command("take-over")
+        self.copy.fill("orders", range(1_004, 1_030))
+        eventually(lambda: local_segments(self.node, "orders") == [52], "the upload of the copy")
+        self.copy.kill_and_restart(TIMEOUT)
+        self.assert_copy_has([*self.OWN_RECORDS, *range(1_004, 1_030)])
+
+        self.remove_directories("__remote_log_metadata-*")
+        report = rf"orders \(.*{re.escape(conflicting)}.* different records"
+        self.assertRegex(self.command("repair", status=1), report)
+        self.assert_fetch_fails_retriably("orders", 30)
+        self.cluster = self.new_cluster(port_base=PORT_BASE + 20).start(TIMEOUT)
+        self.assertRegex(self.command("attach", "--read-only", "--accept-loss", status=1), report)
+
+        self.cluster = self.copy
+        for path in self.objects_of_original:
+            os.remove(path.removesuffix("log") + "rsm-manifest")
+        self.command("repair")
+        self.assert_copy_has([*self.OWN_RECORDS, *range(1_004, 1_030)])
+
+    def test_a_copy_keeps_its_records_if_its_index_lists_the_segments_of_the_original(self):
+        self.node.terminate(TIMEOUT)
+        for path in glob.glob(os.path.join(self.original.nodes[1].properties["log.dirs"], "__remote_log_metadata-*")):
+            target = os.path.join(self.data, os.path.basename(path))
+            shutil.rmtree(target)
+            shutil.copytree(path, target)
+        self.start()
+        self.assert_copy_has(self.OWN_RECORDS)
+
+    def test_a_copy_keeps_its_records_if_the_overlapping_segment_has_expired(self):
+        for path in glob.glob(self.objects_of_original[0].removesuffix("log") + "*"):
+            os.remove(path)
+        self.copy.kill_and_restart(TIMEOUT)
+        self.assert_copy_has(self.OWN_RECORDS)
+
+
 class ThreeNewBrokers(BucketTestCase):
     def test_every_replica_of_an_attached_topic_can_lead(self):
         self.cluster.create_topic("orders", 2, **TIERED_TOPIC)

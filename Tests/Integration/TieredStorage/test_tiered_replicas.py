@@ -15,6 +15,7 @@ from support.connect.databases import eventually
 from support.console.console_client import ConsoleClient
 from support.console.console_data import produce
 from support.security.logins import NODE, LoginCluster
+from support.storage.set_aside import entries
 from support.storage.tiering import (
     EARLIEST,
     LATEST,
@@ -355,6 +356,8 @@ class LostLocalData(TieredTestCase):
         self.assert_doctor_reports("remote-lead", "orders-0.*ends at offset 40.*below offset 52")
         self.restart_with_metadata_topic()
         self.check_log_continues_at(52)
+        # No replica has compared the old log with the bucket, so its records are set aside.
+        self.assertEqual(len(entries(self.node, "orders")), 1)
 
     def test_a_log_from_an_old_snapshot_waits_for_the_metadata_topic_if_an_empty_directory_replaces_the_store(self):
         self.cluster.create_topic("orders", **TIERED_TOPIC)

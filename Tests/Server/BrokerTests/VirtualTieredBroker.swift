@@ -168,12 +168,12 @@ final class VirtualTieredBroker {
     deinit { shard.replicaManager.remoteLogs = nil }
 
     /// Returns a batch with one record whose value has `size` bytes.
-    static func batch(at offset: Int, size: Int) throws -> SharedBytes {
+    static func batch(at offset: Int, size: Int, filledWith byte: UInt8 = 7) throws -> SharedBytes {
         var options = RecordBatchBuilder.Options()
         (options.baseOffset, options.partitionLeaderEpoch) = (Offset(Int64(offset)), 0)
         var builder = RecordBatchBuilder(options)
         builder.append(
-            timestamp: 0, key: nil, value: SharedBytes([UInt8](repeating: 7, count: size)))
+            timestamp: 0, key: nil, value: SharedBytes([UInt8](repeating: byte, count: size)))
         return try builder.finish()
     }
 

@@ -8,6 +8,7 @@ import Testing
 @testable import LogManager
 @testable import Replicas
 @testable import RequestDispatch
+@testable import ServerCore
 
 /// All sizes in this suite are those of a real broker, divided by `VirtualTieredBroker.scale`.
 @Suite("The downloads of a consumer of remote records")
@@ -151,7 +152,8 @@ struct RemoteVerificationTests {
     }
 
     @Test
-    func `a full disk loses unverified segments only while the store is temporarily unavailable`()
+    func
+        `a replica on a full disk deletes no segment while the store cannot verify the remote copy`()
         throws
     {
         let outages: [ObjectStorageError.Kind?] = [
@@ -163,7 +165,7 @@ struct RemoteVerificationTests {
             broker.store.outage = outage
             return localStartOnFullDisk(of: broker).rawValue
         }
-        #expect(starts == [4, 4, 0, 0, 0, 0, 0])
+        #expect(starts == [4, 0, 0, 0, 0, 0, 0])
     }
 
     @Test func `a local segment stays if a bit of its remote copy has flipped after the upload`()
@@ -173,6 +175,31 @@ struct RemoteVerificationTests {
         try flipBit(in: "2.log", of: broker)
         #expect(localStartOnFullDisk(of: broker) == 2)
         #expect(broker.shard.replicaManager.remoteLogs?.uploadedEnd(of: broker.partitions[0]) == 2)
+    }
+
+    @Test
+    func `a local segment stays if an intact remote segment has other records at its offsets`()
+        throws
+    {
+        let broker = try makeBroker(hasLocalCopies: true)
+        broker.store.objects["2.log"] = try VirtualTieredBroker.batch(
+            at: 2, size: 100, filledWith: 8)
+        #expect(localStartOnFullDisk(of: broker) == 2)
+        #expect(broker.shard.replicaManager.remoteLogs?.uploadedEnd(of: broker.partitions[0]) == 2)
+    }
+
+    @Test
+    func `a flipped bit in a local batch does not make the intact remote copy count as different`()
+        throws
+    {
+        for position in [7, 11, 15, 18, 26, 60, 100] as [Int64] {
+            let broker = try makeBroker(hasLocalCopies: true)
+            let file = try broker.shard.context.node.world.fileSystem.open(
+                "/data/orders-0/00000000000000000002.log", .readWrite)
+            try file.write(
+                [SharedBytes([try file.read(at: position, count: 1)[0] ^ 1])], at: position)
+            #expect(localStartOnFullDisk(of: broker) == 4, "byte \(position)")
+        }
     }
 
     @Test(arguments: ["missing-object", "corrupt-object"])

@@ -46,6 +46,23 @@ struct SegmentConditionTests {
         #expect(bucket.log(local: 20..<30).damagedSegments().isEmpty)
     }
 
+    @Test
+    mutating func `a segment with other records is not deleted, and no log continues after it`()
+        throws
+    {
+        let other = bucket.add(0..<20)
+        #expect(bucket.log(local: 0..<15).leaderStart(in: LeaderEpoch(0))?.id == other)
+        try bucket.record(.otherRecords, of: other)
+        let log = bucket.log(local: 0..<15)
+        #expect(log.leaderStart(in: LeaderEpoch(0)) == nil && log.uploadedEnd == .zero)
+        bucket.add(0..<25)
+        #expect(deletions(in: bucket.log(local: 25..<30)).isEmpty)
+        #expect(
+            bucket.list.followerStarts(atOrAbove: Offset(15), countMax: 2).map(\.endOffset) == [
+                Offset(24)
+            ])
+    }
+
     @Test mutating func `only an unknown segment can be foreign`() throws {
         let unknown = UUID(high: 9, low: 9)
         try bucket.record(.foreign, of: unknown)

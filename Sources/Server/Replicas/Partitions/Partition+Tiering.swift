@@ -160,8 +160,12 @@ extension Partition {
         guard follower != nil || isWaitingToLead, !areAppendsBlocked, !isTruncationPending,
             offset > log.logEndOffset
         else { return }
+        // A follower restarts only after a leader has compared these records with the bucket, and has deleted them. An
+        // elected replica has no such proof, so it keeps its records (decision 0483).
         let removal = Removal(
-            reason: .logReset, impact: impact(ofRestartingAt: offset), offset: nil)
+            reason: .logReset,
+            impact: isWaitingToLead ? .possiblyCommitted : impact(ofRestartingAt: offset),
+            offset: nil)
         try setAside(removal) { [self] destination throws(LogError) in
             context.node.log.info(
                 "restartedFromTieredStorage",

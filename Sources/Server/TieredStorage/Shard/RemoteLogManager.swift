@@ -25,8 +25,6 @@ package final class RemoteLogManager: RemoteLogAccess {
     let deletions = OperationQueue()
     let followerStarts = OperationQueue()
     let verifications = OperationQueue()
-    /// The time at which a verification of this shard has last started, or has last received data from the store.
-    var verificationProgressTime = Instant.zero
     private(set) var partitions: [PartitionKey: TieredPartition] = [:]
     var finishedReads: [TopicID: FinishedReads] = [:]
     private var topicMetrics: [Identifier: TieredTopicMetrics] = [:]

@@ -7,11 +7,9 @@ internal import RemoteLogMetadata
 internal import Replicas
 internal import ServerCore
 
-/// The deletion of local segments that are uploaded. A replica first downloads and verifies their remote copies
-/// (decision 0464).
+/// The deletion of local segments that are uploaded. A replica first downloads their remote copies, and compares the
+/// copies with the local segments. A full disk is no exception (decisions 0464 and 0482).
 extension TieredPartition {
-    /// The time for which a replica on a full disk waits for a response of the store.
-    private static let fullDiskTimeout = Duration.seconds(2)
     /// On a disk that is low on space, each pass tries to free the size of the local log divided by this number.
     private static let lowSpaceDivisor: Int64 = 4
 
@@ -30,12 +28,9 @@ extension TieredPartition {
             guard error.isNoSpace else { return }
         }
         guard let end = endOfDueSegments(tiering) else { return confirming.failure = nil }
-        if partition.directory.isFull, isStoreUnreachable {
-            deleteLocalSegments(below: end)
-        } else if confirming.mayStart(at: context.loop.now) {
-            confirming.isRunning = true
-            confirmObjects(from: partition.log.logStartOffset, below: end)
-        }
+        guard confirming.mayStart(at: context.loop.now) else { return }
+        confirming.isRunning = true
+        confirmObjects(from: partition.log.logStartOffset, below: end)
     }
 
     /// Returns the topic's settings, or nil if the replica must not delete local segments now.
@@ -89,17 +84,6 @@ extension TieredPartition {
         }
     }
 
-    /// True if the store has not responded to the latest check in time, or is temporarily unavailable. Any other
-    /// error, such as a missing bucket, can mean that the local segments are the only copy.
-    private var isStoreUnreachable: Bool {
-        guard let failure = confirming.failure else {
-            return confirming.isRunning
-                && context.loop.now - manager.verificationProgressTime > Self.fullDiskTimeout
-        }
-        guard case .store(let kind) = failure.cause else { return false }
-        return kind == .unavailable || kind == .tooManyRequests
-    }
-
     /// Verifies the remote segments that cover `offset..<end`. After each successful verification, deletes the local
     /// segments that the verified remote segment covers.
     ///
@@ -108,13 +92,12 @@ extension TieredPartition {
         guard offset < end, isCurrent, let part = remoteLog().part(at: offset) else {
             return finish(\.confirming, "confirmUpload", nil) {}
         }
-        verify(part.segment) { [self] isIntact, failure in
+        verify(part.segment, comparing: part.offsets) { [self] isIntact, failure in
             guard isIntact else {
                 return finish(\.confirming, "confirmUpload", failure) { [self] in
                     applyLocalRetention()
                 }
             }
-            // The store is available again, so even a replica on a full disk must wait for the next verifications.
             confirming.failure = nil
             deleteLocalSegments(below: part.offsets.upperBound)
             confirmObjects(from: part.offsets.upperBound, below: end)

@@ -97,10 +97,20 @@ extension TieredPartition {
     }
 
     private func discoverSegments() {
-        discovery { [self] failure in
+        let end = { [self] (failure: RemoteLogFailure?) in
             hasDiscoveredSegments = failure == nil
             finish(\.recovering, "startLeader", failure) { [self] in prepareToLead() }
+        }
+        discovery { [self] failure in
+            guard failure == nil, isCurrent, remoteLog().leaderStart(in: leaderEpoch) != nil else {
+                return end(failure)
+            }
+            screening().screenRestart(then: end)
         }.start()
+    }
+
+    private func screening() -> SegmentScreening {
+        SegmentScreening(of: partition, service: service, remoteLog: remoteLog)
     }
 
     /// Marks a recovery as running, and returns the search for segments. The caller must start the search.
@@ -109,6 +119,7 @@ extension TieredPartition {
         let log = partition.log
         let discovery = SegmentDiscovery(
             of: name, logEnd: log.logEndOffset, leaderEpoch: leaderEpoch, service: service,
+            screening: screening(),
             context: context, completion: completion)
         let (number, boundary) = (name.key.partition, restoreBoundary)
         let localStart = log.logEndOffset > .zero ? log.logStartOffset : nil

@@ -1,4 +1,5 @@
 internal import Configuration
+internal import LogStorage
 internal import Model
 internal import Ports
 internal import RemoteLogMetadata
@@ -13,10 +14,12 @@ extension TieredPartition {
 
     /// Downloads and verifies `segment`, and records a change of its condition.
     ///
-    /// - Parameter completion: Receives true if the segment is intact. It receives false without a failure if the
-    ///   replica's role or leader epoch has ended.
+    /// - Parameters:
+    ///   - offsets: The offsets at which the segment must have the same records as the local log.
+    ///   - completion: Receives true if the segment is intact. It receives false without a failure if the replica's
+    ///     role or leader epoch has ended.
     func verify(
-        _ segment: RemoteSegmentMetadata,
+        _ segment: RemoteSegmentMetadata, comparing offsets: Range<Offset>,
         completion: @escaping (_ isIntact: Bool, RemoteLogFailure?) -> Void
     ) {
         manager.verifications.enqueue { [self] done in
@@ -24,29 +27,40 @@ extension TieredPartition {
                 done()
                 return completion(false, nil)
             }
-            let recordProgress = { [self] (_: Void) in
-                manager.verificationProgressTime = context.loop.now
-            }
-            let resume = context.callback { [self] (failure: RemoteLogFailure?) in
+            let localCopy: LocalCopy
+            do throws(LogError) {
+                localCopy = try partition.log.localCopy(of: offsets)
+            } catch {
                 done()
-                // Recording the damage can take long on a full disk. Meanwhile, the store must not count as
-                // unreachable, because the replica would then delete the intact local copy.
-                if failure?.damage != nil, confirming.isRunning {
-                    confirming.failure = failure
-                    confirming.failure?.time = context.loop.wallTime
-                }
-                record(failure == nil ? .intact : failure?.damage, of: segment) {
-                    completion(failure == nil, failure ?? $0)
-                }
+                return completion(false, RemoteLogFailure(.localLog, "\(error)"))
             }
-            recordProgress(())
-            let progressed = context.callback(recordProgress)
+            let resume = context.callback { [self] (result: Result<Offset?, RemoteStorageError>) in
+                done()
+                let (condition, failure) = assess(result, of: segment)
+                record(condition, of: segment) { completion(failure == nil, failure ?? $0) }
+            }
             service.storage.verify(
-                segment, at: name.objects(of: segment), progressed: { progressed(()) },
-                completion: { result in
-                    guard case .failure(let error) = result else { return resume(nil) }
-                    resume(RemoteLogFailure(error))
-                })
+                segment, at: name.objects(of: segment), against: localCopy, completion: resume)
+        }
+    }
+
+    /// Returns the condition that a verification has found, or nil if the condition is unknown, and the failure.
+    private func assess(
+        _ result: Result<Offset?, RemoteStorageError>, of segment: RemoteSegmentMetadata
+    ) -> (SegmentCondition?, RemoteLogFailure?) {
+        switch result {
+        case .success(nil): return (.intact, nil)
+        case .success(let offset?):
+            let message =
+                "The object \(service.storage.keys.key(.log, of: name.name(of: segment))) has other records than "
+                + "the local log at offset \(offset.rawValue), so the replica keeps its local copy."
+            // Only the leader's log defines the partition's records, so a follower records no condition.
+            return (
+                role == .leader ? .otherRecords : nil, RemoteLogFailure(.foreignBucket, message)
+            )
+        case .failure(let error):
+            let failure = RemoteLogFailure(error)
+            return (failure.damage, failure)
         }
     }
 
@@ -101,7 +115,8 @@ extension TieredPartition {
             verifyingSuspects = Activity(retryTime: context.loop.now + delay)
             return
         }
-        verify(segment) { [self] _, failure in
+        let offsets = segment.offsets.clamped(to: remoteLog().localOffsets)
+        verify(segment, comparing: offsets) { [self] _, failure in
             if let failure { _ = report(failure, "verify") }
             verify(suspects: suspects.dropFirst())
         }
@@ -111,12 +126,16 @@ extension TieredPartition {
     func recordedDamage(in remote: RemoteLog) -> RemoteLogFailure? {
         let damaged = remote.damagedSegments()
         guard let segment = damaged.first else { return nil }
-        let isMissing = remote.list.condition(of: segment.id) == .missingObject
+        let (cause, problem): (RemoteLogFailure.Cause, String) =
+            switch remote.list.condition(of: segment.id) {
+            case .missingObject: (.store(.noSuchKey), "a missing object")
+            case .otherRecords, .foreign: (.corrupt, "other records than the log of a leader")
+            case .corruptObject, .intact: (.corrupt, "a corrupt object")
+            }
         var failure = RemoteLogFailure(
-            isMissing ? .store(.noSuchKey) : .corrupt,
+            cause,
             "The remote segment \(service.storage.keys.key(.log, of: name.name(of: segment))) with the offsets "
-                + "\(segment.startOffset.rawValue) to \(segment.endOffset.rawValue) has a "
-                + "\(isMissing ? "missing" : "corrupt") object."
+                + "\(segment.startOffset.rawValue) to \(segment.endOffset.rawValue) has \(problem)."
                 + (damaged.count > 1 ? " In total, \(damaged.count) segments are damaged." : ""))
         failure.time = context.loop.wallTime
         return failure

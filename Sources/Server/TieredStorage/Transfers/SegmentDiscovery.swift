@@ -14,6 +14,8 @@ internal import Telemetry
 ///
 /// Such segments exist if the topic was attached to the bucket, or if the log and the metadata have both lost records.
 final class SegmentDiscovery {
+    private typealias Candidate = (metadata: RemoteSegmentMetadata, isDeleted: Bool)
+
     /// The time for which a replica that has records or indexed segments waits for the store's first response.
     private static let listingTimeout = Duration.seconds(3)
     private static let objectsMax = 3_000_000
@@ -24,9 +26,12 @@ final class SegmentDiscovery {
     private let logEnd: Offset
     private let leaderEpoch: LeaderEpoch
     private let service: RemoteLogService
+    private let screening: SegmentScreening
     private let context: ShardContext
     private var completion: ((RemoteLogFailure?) -> Void)?
     private var timer: TimerID?
+    /// The segments whose manifests have been read, but which are not indexed yet.
+    private var candidates: [Candidate] = []
     /// The offset of the replica's first local record, or nil if the replica has no local records.
     var localRecordsStart: Offset?
     /// Returns true if a segment in the bucket must stay out of the index.
@@ -37,11 +42,12 @@ final class SegmentDiscovery {
     /// - Parameter completion: Called once. It receives nil if the replica may rely on the metadata.
     init(
         of name: RemotePartitionName, logEnd: Offset, leaderEpoch: LeaderEpoch,
-        service: RemoteLogService, context: ShardContext,
+        service: RemoteLogService, screening: SegmentScreening, context: ShardContext,
         completion: @escaping (RemoteLogFailure?) -> Void
     ) {
         (self.name, self.logEnd, self.leaderEpoch) = (name, logEnd, leaderEpoch)
         (self.service, self.context, self.completion) = (service, context, completion)
+        self.screening = screening
     }
 
     private var list: RemoteSegmentList? { service.metadata[name.key] }
@@ -153,36 +159,64 @@ final class SegmentDiscovery {
             let resume = context.callback { [self] (outcome: Outcome) in
                 outcomes[number] = outcome
                 guard outcomes.count == batch.count else { return }
-                var changes: [RemoteLogEvent.Change] = []
                 for (number, outcome) in outcomes.sorted(by: { $0.key < $1.key }) {
                     do throws(RemoteLogFailure) {
-                        changes += try self.changes(indexing: batch[number], outcome)
+                        try addCandidate(batch[number], outcome)
                     } catch {
                         return finish(error)
                     }
                 }
-                service.metadata.append(changes, of: name, in: context) { [self] failure in
-                    if failure == nil {
-                        index(segments.dropFirst(batch.count))
-                    } else {
-                        finish(failure)
-                    }
-                }
+                indexCandidates(before: segments.dropFirst(batch.count))
             }
             service.storage.describe(segment, completion: resume)
         }
     }
 
-    private func changes(
-        indexing listed: ListedSegment, _ outcome: Result<DescribedSegment, RemoteStorageError>
-    ) throws(RemoteLogFailure) -> [RemoteLogEvent.Change] {
+    /// Screens and indexes the candidates, and continues with `remaining`. The candidates wait while a remaining segment
+    /// overlaps them, because neither of two conflicting segments may be indexed.
+    private func indexCandidates(before remaining: ArraySlice<ListedSegment>) {
+        if let next = remaining.first,
+            candidates.contains(where: { $0.metadata.endOffset >= next.name.startOffset })
+        {
+            return index(remaining)
+        }
+        let screened = candidates
+        candidates = []
+        let deleted = Set(screened.filter(\.isDeleted).map(\.metadata.id))
+        screening.screen(screened.map(\.metadata), deleted: deleted) { [self] failure in
+            guard failure == nil else { return finish(failure) }
+            append(screened.filter { screening.admits($0.metadata) }[...], before: remaining)
+        }
+    }
+
+    private func append(
+        _ admitted: ArraySlice<Candidate>, before remaining: ArraySlice<ListedSegment>
+    ) {
+        guard !admitted.isEmpty else { return index(remaining) }
+        var changes: [RemoteLogEvent.Change] = []
+        do throws(RemoteLogFailure) {
+            for candidate in admitted.prefix(Self.batchSize) {
+                changes += try self.changes(indexing: candidate)
+            }
+        } catch {
+            return finish(error)
+        }
+        service.metadata.append(changes, of: name, in: context) { [self] failure in
+            guard failure == nil else { return finish(failure) }
+            append(admitted.dropFirst(Self.batchSize), before: remaining)
+        }
+    }
+
+    private func addCandidate(
+        _ listed: ListedSegment, _ outcome: Result<DescribedSegment, RemoteStorageError>
+    ) throws(RemoteLogFailure) {
         let segment: RemoteSegmentMetadata
         switch outcome {
         case .failure(let error):
             guard error.isDamage else { throw RemoteLogFailure(error) }
             context.node.log.write(
                 .error, "remoteSegmentNotIndexed", peer: "partition", ["cause": error])
-            return []
+            return
         case .success(let described):
             segment = described.metadata
             if let damage = described.damage {
@@ -192,12 +226,16 @@ final class SegmentDiscovery {
         }
         // Another cluster's segment must never replace the local records, even if the leader epochs are equal.
         let reachesLocalRecords = localRecordsStart.map { segment.endOffset >= $0 } == true
-        guard !isExcluded(segment), !(isBucketOfOtherCluster && reachesLocalRecords) else {
-            return []
-        }
+        guard !isExcluded(segment), !(isBucketOfOtherCluster && reachesLocalRecords) else { return }
+        candidates.append((segment, listed.isDeleted && !isNeeded(segment)))
+    }
+
+    private func changes(indexing candidate: Candidate) throws(RemoteLogFailure) -> [RemoteLogEvent
+        .Change]
+    {
+        let segment = candidate.metadata
         guard segment.lastEpoch > leaderEpoch else {
-            return RemoteLogEvent.Change.indexing(
-                segment, isDeleted: listed.isDeleted && !isNeeded(segment))
+            return RemoteLogEvent.Change.indexing(segment, isDeleted: candidate.isDeleted)
         }
         // The owner has uploaded this segment after an election that this cluster has not seen.
         if isBucketOfOtherCluster || service.ownership.denial?.reason == .otherAddresses {

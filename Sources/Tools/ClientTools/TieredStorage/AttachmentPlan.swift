@@ -26,7 +26,11 @@ struct AttachmentPlan {
                 partitions: topic.partitions { !$0.listed.isDeleted })
             attachment.partitionCountMin = topic.partitionCount
             report += attachment.summary + attachment.gaps
-            if !acceptsLoss,
+            if !topic.conflicts.isEmpty {
+                obstacles.append(
+                    "\(topic.label) has the records of two clusters. Move one cluster's objects out of the bucket, "
+                        + "or select other topics with --topic.")
+            } else if !acceptsLoss,
                 !topic.damage.isEmpty || !attachment.gaps.isEmpty || topic.lacksManifests
             {
                 obstacles.append(

@@ -2,6 +2,7 @@ internal import Bytes
 internal import ClientRuntime
 internal import Model
 internal import RemoteLogMetadata
+internal import RemoteStorage
 internal import ToolKit
 
 /// The remote segments of a cluster, according to the topic `__remote_log_metadata`.
@@ -47,5 +48,18 @@ struct RemoteLogCatalog {
     /// start offset.
     func readableSegments(of partition: PartitionKey) -> [RemoteSegmentMetadata] {
         cache[partition]?.segments.filter { $0.state == .copyFinished } ?? []
+    }
+
+    /// Returns the readable segments of a partition that are not recorded as damaged.
+    func intactSegments(of partition: PartitionKey) -> [LocatedSegment] {
+        guard let list = cache[partition] else { return [] }
+        return readableSegments(of: partition).filter { !list.isDamaged($0) }.map {
+            let name = RemoteSegmentName(
+                topic: list.topic.text, topicID: partition.topicID.uuid,
+                partition: partition.partition,
+                startOffset: $0.startOffset, segmentID: $0.id)
+            return LocatedSegment(
+                $0, at: RemoteSegment(name: name, customMetadata: $0.customMetadata))
+        }
     }
 }

@@ -174,7 +174,7 @@ struct RemoteLogVerification {
                 segmentID: segment.id)
             let objects = RemoteSegment(name: name, customMetadata: segment.customMetadata)
             do {
-                try await bucket.perform { $0.verify(segment, at: objects, completion: $1) }
+                _ = try await bucket.perform { $0.verify(segment, at: objects, completion: $1) }
             } catch {
                 // An outage or wrong credentials do not show that the segment is damaged. Stop, because such an error
                 // would affect every segment.

@@ -123,11 +123,24 @@ package enum TieredStorageCommand: Tool {
             return inventory
         }
 
-        private func readSelectedTopics(of segments: [ListedSegment]) async throws(ToolFailure)
-            -> [StoredTopic]
-        {
-            let topics = try await bucket.readTopics(
+        /// Reads the manifests of the selected topics, and omits the segments that conflict with other segments.
+        ///
+        /// - Parameters:
+        ///   - areDeleted: Whether the caller uses the segments with a deletion mark, instead of the other segments.
+        ///   - catalog: The index, whose segments take precedence in a conflict.
+        private func readSelectedTopics(
+            of segments: [ListedSegment], areDeleted: Bool = false,
+            catalog: RemoteLogCatalog = RemoteLogCatalog()
+        ) async throws(ToolFailure) -> [StoredTopic] {
+            var topics: [StoredTopic] = []
+            for topic in try await bucket.readTopics(
                 of: segments.filter { isSelected($0.name.topic, $0.name.topicID) })
+            {
+                topics.append(
+                    try await bucket.removingConflicts(
+                        from: topic, among: { $0.listed.isDeleted == areDeleted },
+                        indexed: { catalog.intactSegments(of: PartitionKey(topic.id, $0)) }))
+            }
             print(topics.flatMap(\.findings))
             return topics
         }
@@ -162,7 +175,8 @@ package enum TieredStorageCommand: Tool {
             let repair = IndexRepair(
                 admin: admin, client: client, host: host,
                 catalog: try await RemoteLogCatalog.load(client, on: host), isDryRun: isDryRun)
-            let stored = try await readSelectedTopics(of: repair.unindexedSegments(in: inventory))
+            let stored = try await readSelectedTopics(
+                of: repair.unindexedSegments(in: inventory), catalog: repair.catalog)
             let listedIDs = Set(inventory.segments.map(\.name.topicID))
             let enabled = try await requireSuccess(
                 await admin.topicConfig("remote.storage.enable", of: existing.map(\.name)))
@@ -242,7 +256,8 @@ package enum TieredStorageCommand: Tool {
         func undelete() async throws(ToolFailure) {
             let name = Identifier(try arguments.required("as"))
             let listed = try await listBucket().segments
-            let found = try await readSelectedTopics(of: listed.filter(\.isDeleted))
+            let found = try await readSelectedTopics(
+                of: listed.filter(\.isDeleted), areDeleted: true)
             print(
                 found.flatMap { topic in
                     topic.damageOfDeletedSegments.map { "\(topic.label): \($0)" }
@@ -278,7 +293,8 @@ package enum TieredStorageCommand: Tool {
             let attachment = TopicAttachment(name: name, id: id, partitions: partitions)
             print(attachment.summary + attachment.gaps + unfinished)
             let isComplete =
-                topic.damageOfDeletedSegments.isEmpty && attachment.gaps.isEmpty
+                topic.damageOfDeletedSegments.isEmpty && topic.conflicts.isEmpty
+                && attachment.gaps.isEmpty
                 && unfinished.isEmpty
             guard isComplete || arguments.has("accept-loss") else {
                 throw .failed(

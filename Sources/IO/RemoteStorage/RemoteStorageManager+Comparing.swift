@@ -1,0 +1,156 @@
+internal import Bytes
+internal import LogStorage
+public import Model
+public import Records
+public import RemoteLogMetadata
+
+/// A segment's metadata together with the location of its objects.
+public struct LocatedSegment: Sendable {
+    public let metadata: RemoteSegmentMetadata
+    public let objects: RemoteSegment
+
+    public init(_ metadata: RemoteSegmentMetadata, at objects: RemoteSegment) {
+        (self.metadata, self.objects) = (metadata, objects)
+    }
+}
+
+/// Two segments that have different records at the same offset and leader epoch, because two clusters have continued
+/// the same log (decision 0483).
+public struct SegmentConflict: Sendable, CustomStringConvertible {
+    /// The IDs of the segments that must not be indexed. If neither segment is indexed yet, nothing shows which segment
+    /// belongs to the log, and the list has both IDs.
+    public let rejected: [UUID]
+    public let offset: Offset
+    /// A sentence that names both objects.
+    public let description: String
+}
+
+/// The methods that compare the records of overlapping segments (decision 0483).
+///
+/// Two logs that have diverged do not have the same batches again, so these methods compare only the batch at the last
+/// offset that two segments share.
+extension RemoteStorageManager {
+    private struct Overlap: Sendable {
+        let unindexed: LocatedSegment
+        let other: LocatedSegment
+        let isOtherIndexed: Bool
+        let offset: Offset
+    }
+
+    /// Finds the segments in `unindexed` that conflict with each other or with a segment in `indexed`. All segments
+    /// must belong to the same partition. This method sends requests only for segments that overlap.
+    public func findConflicts(
+        of unindexed: [LocatedSegment], with indexed: [LocatedSegment],
+        completion: @escaping Completion<[SegmentConflict]>
+    ) {
+        let all = (unindexed.map { ($0, false) } + indexed.map { ($0, true) })
+            .sorted { $0.0.metadata.startOffset < $1.0.metadata.startOffset }
+        var overlaps: [Overlap] = []
+        for (position, (first, isFirstIndexed)) in all.enumerated() {
+            let later = all[(position + 1)...].prefix {
+                $0.0.metadata.startOffset <= first.metadata.endOffset
+            }
+            for (second, isSecondIndexed) in later where !(isFirstIndexed && isSecondIndexed) {
+                guard let offset = first.metadata.lastOffset(sharedWith: second.metadata) else {
+                    continue
+                }
+                overlaps.append(
+                    Overlap(
+                        unindexed: isFirstIndexed ? second : first,
+                        other: isFirstIndexed ? first : second,
+                        isOtherIndexed: isFirstIndexed || isSecondIndexed, offset: offset))
+            }
+        }
+        // The indexed segments come first, because a segment that they reject cannot reject any other segment.
+        let ordered = overlaps.filter(\.isOtherIndexed) + overlaps.filter { !$0.isOtherIndexed }
+        compare(ordered[...], foreign: [], after: [], completion: completion)
+    }
+
+    /// - Parameter foreign: The IDs of the segments that conflict with an indexed segment.
+    private func compare(
+        _ overlaps: ArraySlice<Overlap>, foreign: Set<UUID>, after earlier: [SegmentConflict],
+        completion: @escaping Completion<[SegmentConflict]>
+    ) {
+        let remaining = overlaps.drop {
+            foreign.contains($0.unindexed.metadata.id) || foreign.contains($0.other.metadata.id)
+        }
+        guard let overlap = remaining.first else { return completion(.success(earlier)) }
+        let next: Completion<Bool?> = { [self] result in
+            var (foreign, conflicts) = (foreign, earlier)
+            switch result {
+            case .failure(let error): return completion(.failure(error))
+            case .success(let isSame):
+                guard isSame == false else { break }
+                conflicts.append(conflict(in: overlap))
+                if overlap.isOtherIndexed { foreign.insert(overlap.unindexed.metadata.id) }
+            }
+            compare(
+                remaining.dropFirst(), foreign: foreign, after: conflicts, completion: completion)
+        }
+        compare(
+            overlap.unindexed.objects, with: overlap.other.objects, at: overlap.offset,
+            completion: next)
+    }
+
+    private func conflict(in overlap: Overlap) -> SegmentConflict {
+        let (first, second) = (overlap.unindexed, overlap.other)
+        return SegmentConflict(
+            rejected: [first.metadata.id] + (overlap.isOtherIndexed ? [] : [second.metadata.id]),
+            offset: overlap.offset,
+            description:
+                "The objects \(keys.key(.log, of: first.objects.name)) and "
+                + "\(keys.key(.log, of: second.objects.name)) have different records at offset "
+                + "\(overlap.offset.rawValue), so two clusters have uploaded segments of this partition."
+        )
+    }
+
+    /// Compares the batches that two segments have at `offset`. The result is true if the batches are equal, and nil if
+    /// they cannot be compared.
+    public func compare(
+        _ segment: RemoteSegment, with other: RemoteSegment, at offset: Offset,
+        completion: @escaping Completion<Bool?>
+    ) {
+        readIntactHeader(at: offset, of: other) { [self] result in
+            guard case .success(let header?) = result else {
+                return completion(result.map { _ in nil })
+            }
+            compare(segment, with: header, at: offset, completion: completion)
+        }
+    }
+
+    /// Compares the batch that `segment` has at `offset` with another batch. The result is true if the batches are
+    /// equal, and nil if they cannot be compared.
+    public func compare(
+        _ segment: RemoteSegment, with batch: RecordBatchHeader, at offset: Offset,
+        completion: @escaping Completion<Bool?>
+    ) {
+        readIntactHeader(at: offset, of: segment) { result in
+            completion(result.map { $0?.hasSameRecords(as: batch) })
+        }
+    }
+
+    /// Reads the batch at `offset`, and verifies its CRC. The result is nil if the segment is damaged or its encryption
+    /// key is missing. Every read of such a segment reports that problem.
+    private func readIntactHeader(
+        at offset: Offset, of segment: RemoteSegment,
+        completion: @escaping Completion<RecordBatchHeader?>
+    ) {
+        let fail: @Sendable (RemoteStorageError) -> Void = { error in
+            if case .encryption = error { return completion(.success(nil)) }
+            completion(error.isDamage ? .success(nil) : .failure(error))
+        }
+        findBatch(at: offset, of: segment) { [self] result in
+            let found: FoundBatch
+            do throws(RemoteStorageError) { found = try result.get() } catch { return fail(error) }
+            let start = found.position + RecordBatchHeader.FieldOffset.attributes
+            readRange(start..<found.position + found.header.sizeInBytes, of: found.manifest) {
+                switch $0 {
+                case .failure(let error): fail(error)
+                case .success(let pieces):
+                    let checksum = pieces.reduce(0) { $1.crc32c(0..<$1.count, from: $0) }
+                    completion(.success(checksum == found.header.crc ? found.header : nil))
+                }
+            }
+        }
+    }
+}

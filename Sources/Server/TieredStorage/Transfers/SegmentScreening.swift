@@ -1,0 +1,202 @@
+internal import LogStorage
+internal import Model
+internal import Records
+internal import RemoteLogMetadata
+internal import RemoteStorage
+internal import Replicas
+internal import ServerCore
+internal import Telemetry
+
+/// The comparison of unindexed segments with a replica's own records, which keeps the segments of another cluster out
+/// of the index (decision 0483). Confined to the partition's loop.
+///
+/// A copy of a cluster uses the same offsets and leader epochs as the original, so only the records show which cluster
+/// has uploaded a segment.
+final class SegmentScreening {
+    typealias Completion = (RemoteLogFailure?) -> Void
+
+    private let partition: Partition
+    private let name: RemotePartitionName
+    private let service: RemoteLogService
+    private let remoteLog: () -> RemoteLog
+    private let logEnd: Offset
+    /// The IDs of the segments that have other records than the log, in the order in which they were found.
+    private var foreign: [UUID] = []
+    /// The IDs of the segments that must stay out of the index, including the foreign segments.
+    private var rejected: Set<UUID> = []
+    /// True once an unindexed segment has the log's last batch.
+    private var isLogEndConfirmed = false
+
+    private var context: ShardContext { partition.context }
+
+    init(
+        of partition: Partition, service: RemoteLogService, remoteLog: @escaping () -> RemoteLog
+    ) {
+        (self.partition, self.service, self.remoteLog) = (partition, service, remoteLog)
+        name = RemotePartitionName(topic: partition.name.topic, key: partition.key)
+        logEnd = partition.log.logEndOffset
+    }
+
+    /// Compares `segments` with the log, with the indexed segments and with each other, and records the foreign
+    /// segments. The caller must pass the segments in ascending order, and overlapping segments in the same call.
+    ///
+    /// - Parameter deleted: The IDs of the segments that will be indexed as deleted. Such a segment is never served, so
+    ///   it is compared only with the log.
+    func screen(
+        _ segments: [RemoteSegmentMetadata], deleted: Set<UUID>, then: @escaping Completion
+    ) {
+        // A segment that ends earlier can neither replace a local record nor restart the log.
+        let first = min(partition.log.logStartOffset, logEnd - 1)
+        let reaching = segments.filter { $0.endOffset >= first && $0.startOffset < logEnd }
+        compareWithLog(reaching[...]) { [self] failure in
+            guard failure == nil else { return then(failure) }
+            let remaining = segments.filter {
+                !rejected.contains($0.id) && !deleted.contains($0.id)
+            }
+            compareWithOtherSegments(remaining) { [self] failure in
+                guard failure == nil else { return then(failure) }
+                let changes = foreign.map { SegmentCondition.foreign.change(of: $0) }
+                foreign = []
+                service.metadata.append(changes, of: name, in: context, then: then)
+            }
+        }
+    }
+
+    /// Returns true if a segment that was passed to `screen` may be indexed.
+    func admits(_ segment: RemoteSegmentMetadata) -> Bool {
+        guard !rejected.contains(segment.id) else { return false }
+        guard segment.endOffset >= logEnd, logEnd > .zero, !isLogEndConfirmed else { return true }
+        // No segment has the log's last batch, for example because retention has deleted that segment. The log then
+        // continues after the bucket only if nothing suggests that another cluster has uploaded the later segments.
+        let remote = remoteLog()
+        let mayBeCopy = service.ownership.denial?.reason == .otherAddresses
+        guard remote.list.hasForeignSegments || mayBeCopy && remote.part(at: logEnd - 1) == nil
+        else { return true }
+        report(
+            "The object \(key(of: segment)) may belong to another cluster, because no segment in the bucket has "
+                + "the last batch of this log.")
+        return false
+    }
+
+    /// Compares the last local batch with the indexed segment that would make the log restart. If the batches differ
+    /// although their leader epochs are equal, records the condition `otherRecords` for that segment and its successors.
+    func screenRestart(then: @escaping Completion) {
+        let (log, offset) = (partition.log, logEnd - 1)
+        let later = remoteLog().list.segments(reaching: offset).filter {
+            $0.state == .copyFinished && $0.endOffset >= offset
+        }
+        guard offset >= log.logStartOffset, let epoch = log.epoch(at: offset),
+            let segment = later.first(where: {
+                $0.epoch(at: offset) == epoch && !remoteLog().list.isDamaged($0)
+            })
+        else { return then(nil) }
+        compareWithLog(segment, at: offset, orFail: then) { [self] isSame in
+            guard isSame == false else { return then(nil) }
+            // The successors come first, so that an interrupted attempt finds the difference again.
+            let changes =
+                (later.filter { $0.endOffset > offset && $0.id != segment.id } + [segment]).map {
+                    SegmentCondition.otherRecords.change(of: $0.id)
+                }
+            service.metadata.append(changes, of: name, in: context, then: then)
+        }
+    }
+
+    private func compareWithLog(
+        _ segments: ArraySlice<RemoteSegmentMetadata>, then: @escaping Completion
+    ) {
+        guard let segment = segments.first else { return then(nil) }
+        let offset = min(segment.endOffset, logEnd - 1)
+        compareWithLog(segment, at: offset, orFail: then) { [self] isSame in
+            if isSame == true, offset == logEnd - 1 { isLogEndConfirmed = true }
+            if isSame == false {
+                foreign.append(segment.id)
+                rejected.insert(segment.id)
+            }
+            compareWithLog(segments.dropFirst(), then: then)
+        }
+    }
+
+    /// Compares the batches that `segment` and the log have at `offset`, and reports a difference. `then` receives nil
+    /// if the batches cannot be compared.
+    private func compareWithLog(
+        _ segment: RemoteSegmentMetadata, at offset: Offset, orFail fail: @escaping Completion,
+        then: @escaping (_ isSame: Bool?) -> Void
+    ) {
+        let resume = context.callback { [self] (result: Result<Bool?, RemoteStorageError>) in
+            switch result {
+            case .failure(let error): fail(RemoteLogFailure(error))
+            case .success(let isSame):
+                if isSame == false {
+                    report(
+                        "The object \(key(of: segment)) has other records than this log at offset \(offset.rawValue)."
+                    )
+                }
+                then(isSame)
+            }
+        }
+        let (log, objects) = (partition.log, name.objects(of: segment))
+        do throws(LogError) {
+            if offset >= log.logStartOffset, let local = try log.intactHeader(at: offset) {
+                service.storage.compare(objects, with: local, at: offset, completion: resume)
+            } else if let own = remoteLog().part(at: offset)?.segment {
+                service.storage.compare(
+                    objects, with: name.objects(of: own), at: offset, completion: resume)
+            } else {
+                resume(.success(nil))
+            }
+        } catch {
+            fail(RemoteLogFailure(.localLog, "\(error)"))
+        }
+    }
+
+    private func compareWithOtherSegments(
+        _ segments: [RemoteSegmentMetadata], then: @escaping Completion
+    ) {
+        guard let start = segments.first?.startOffset, let end = segments.map(\.endOffset).max()
+        else { return then(nil) }
+        let list = remoteLog().list
+        let indexed = list.segments(reaching: start).prefix { $0.startOffset <= end }
+            .filter { $0.state == .copyFinished && !list.isDamaged($0) }
+        let resume = context.callback {
+            [self] (result: Result<[SegmentConflict], RemoteStorageError>) in
+            switch result {
+            case .failure(let error): then(RemoteLogFailure(error))
+            case .success(let conflicts): then(reject(conflicts))
+            }
+        }
+        let locate = { [name] in LocatedSegment($0, at: name.objects(of: $0)) }
+        service.storage.findConflicts(
+            of: segments.map(locate), with: indexed.map(locate), completion: resume)
+    }
+
+    /// Rejects the segments of the conflicts. Returns a failure if the log would have to continue after one of two
+    /// histories, because the replica cannot choose between them.
+    private func reject(_ conflicts: [SegmentConflict]) -> RemoteLogFailure? {
+        for conflict in conflicts {
+            let isAmbiguous = conflict.rejected.count > 1
+            if isAmbiguous, conflict.offset >= logEnd {
+                return RemoteLogFailure(
+                    .foreignBucket,
+                    "\(conflict) Move the other cluster's objects out of the bucket.")
+            }
+            rejected.formUnion(conflict.rejected)
+            if !isAmbiguous { foreign += conflict.rejected }
+            report(conflict.description)
+        }
+        return nil
+    }
+
+    private func key(of segment: RemoteSegmentMetadata) -> String {
+        service.storage.keys.key(.log, of: name.name(of: segment))
+    }
+
+    private func report(_ finding: String) {
+        context.node.log.write(
+            .error, "foreignRemoteSegment", peer: partition.name.description,
+            [
+                "partition": partition.name,
+                "cause":
+                    "\(finding) The replica keeps its own records, and the objects stay in the bucket.",
+            ])
+    }
+}
