@@ -63,6 +63,40 @@ struct TieredLogTests {
         #expect(test.log.health.missingRanges.isEmpty)
     }
 
+    @Test
+    func
+        `a lost manifest and a lowered epoch in a segment's first batch leave the remote epochs intact`()
+        throws
+    {
+        var test = try makeLog()
+        try test.log.roll(now: 1000)
+        for value in 4...5 { try test.append([value], epoch: 3) }
+        try deleteLocally(test, below: 4)
+        try test.log.close()
+        try test.removeManifest()
+        let path = TestLog.directory + "/00000000000000000007.log"
+        var bytes = try #require(test.system.contents(path))
+        bytes[RecordBatchHeader.FieldOffset.magic - 1] ^= 2
+        test.system.write(bytes, to: path)
+        var configuration = LogConfiguration()
+        configuration.adoptsRemoteSegments = true
+        // The second startup has the manifest that the first startup has rebuilt.
+        for _ in 0..<2 {
+            let log = try TestLog.open(
+                test.system, configuration, LogCheckpointState(logStartOffset: 0))
+            #expect(log.epochEntries.map(\.startOffset) == [0, 2, 4, 6])
+            #expect(log.health.damagedRanges.map(\.offsets) == [7..<8])
+        }
+    }
+
+    @Test func `a batch that compaction has changed is not compared with a remote batch`() throws {
+        let local = try #require(try makeLog().readAll().first)
+        var (other, compacted) = (local, local)
+        other.crc ^= 1
+        (compacted.crc, compacted.recordCount) = (other.crc, 1)
+        #expect([local, other, compacted].map(local.hasSameRecords) == [true, false, nil])
+    }
+
     @Test func `total retention leaves the local segments alone while remote segments remain`()
         throws
     {

@@ -34,21 +34,28 @@ extension LogLoader {
 
     // MARK: Leader epochs
 
+    /// Returns the contents of the leader epoch checkpoint, or nil if the file is missing or corrupt.
+    func readEpochCheckpoint() throws(LogError) -> LeaderEpochCache? {
+        do throws(LogError) {
+            return try LeaderEpochFile(in: log.directory, on: fileSystem).read().map {
+                LeaderEpochCache($0)
+            }
+        } catch .corruptFile(let path, _) {
+            if !log.recoveryReport.repairedFiles.contains(path) {
+                log.recoveryReport.repairedFiles.append(path)
+            }
+            return nil
+        } catch {
+            throw error
+        }
+    }
+
     /// Loads the leader epoch checkpoint, and returns its contents. Rebuilds the epochs from `tailStart` on, or all
     /// epochs if the file is missing or corrupt.
     private func restoreEpochs(from tailStart: Offset?, recoveryPoint: Offset) throws(LogError)
         -> LeaderEpochCache
     {
-        var stored: LeaderEpochCache?
-        do throws(LogError) {
-            stored = try LeaderEpochFile(in: log.directory, on: fileSystem).read().map {
-                LeaderEpochCache($0)
-            }
-        } catch .corruptFile(let path, _) {
-            log.recoveryReport.repairedFiles.append(path)
-        } catch {
-            throw error
-        }
+        let stored = try readEpochCheckpoint()
         log.epochs = stored ?? LeaderEpochCache()
         let before = log.epochs
         if let start = stored == nil ? .zero : tailStart {

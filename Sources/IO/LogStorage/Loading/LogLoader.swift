@@ -154,6 +154,11 @@ struct LogLoader {
         var scanner = try LogScanner(
             segment, task, fileSize: try segment.resume(at: start),
             indexInterval: log.configuration.indexIntervalBytes)
+        if log.configuration.adoptsRemoteSegments, task.claims.span(at: 0)?.epoch == nil,
+            let epoch = try readEpochCheckpoint()?.epoch(at: segment.baseOffset)
+        {
+            try scanner.expectFirstEpoch(epoch)
+        }
         result.scannedFrom = segment.nextOffset
         result.scan = try scanner.run()
         result.corrections = scanner.corrections

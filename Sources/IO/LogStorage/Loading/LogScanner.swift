@@ -34,6 +34,18 @@ struct LogScanner {
     /// The point at which the scan continues.
     private var point: LogPoint { segment.end }
 
+    /// Expects `checkpointed` as the leader epoch of the segment's first batch, if the second batch has that epoch too.
+    ///
+    /// The first batch has no predecessor that would reveal a lowered epoch. Such an epoch would replace the epochs of
+    /// all earlier segments, and a tiered log would then no longer recognize its remote segments.
+    mutating func expectFirstEpoch(_ checkpointed: LeaderEpoch) throws(LogError) {
+        guard point.position == 0, let first = try search.validHeader(at: 0),
+            first.partitionLeaderEpoch < checkpointed,
+            try search.validHeader(at: first.sizeInBytes)?.partitionLeaderEpoch == checkpointed
+        else { return }
+        epoch = checkpointed
+    }
+
     mutating func run() throws(LogError) -> SegmentScan {
         segment.spans = task.claims
         segment.spans.appendUnverified(upTo: point)
