@@ -70,8 +70,8 @@ extension PartitionLog {
         return LocalCopy(offsets: offsets, files: files[...])
     }
 
-    /// Returns the header of the first batch that ends at or above `offset`, or nil if that batch is missing or corrupt.
-    /// Blocks briefly on disk I/O.
+    /// Returns the header of the first batch that ends at or above `offset`, or nil if that batch is missing or
+    /// corrupt. Blocks briefly on disk I/O.
     public func intactHeader(at offset: Offset) throws(LogError) -> RecordBatchHeader? {
         do throws(LogError) {
             let slice = try read(from: offset, upTo: logEndOffset, maxBytes: 1, minOneBatch: true)

@@ -172,8 +172,8 @@ final class SegmentDiscovery {
         }
     }
 
-    /// Screens and indexes the candidates, and continues with `remaining`. The candidates wait while a remaining segment
-    /// overlaps them, because neither of two conflicting segments may be indexed.
+    /// Screens and indexes the candidates, and continues with `remaining`. The candidates wait while a remaining
+    /// segment overlaps them, because neither of two conflicting segments may be indexed.
     private func indexCandidates(before remaining: ArraySlice<ListedSegment>) {
         if let next = remaining.first,
             candidates.contains(where: { $0.metadata.endOffset >= next.name.startOffset })

@@ -79,7 +79,8 @@ final class SegmentScreening {
     }
 
     /// Compares the last local batch with the indexed segment that would make the log restart. If the batches differ
-    /// although their leader epochs are equal, records the condition `otherRecords` for that segment and its successors.
+    /// although their leader epochs are equal, records the condition `otherRecords` for that segment and its
+    /// successors.
     func screenRestart(then: @escaping Completion) {
         let (log, offset) = (partition.log, logEnd - 1)
         let later = remoteLog().list.segments(reaching: offset).filter {
