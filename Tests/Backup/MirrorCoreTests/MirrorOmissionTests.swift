@@ -37,18 +37,33 @@ struct MirrorOmissionTests {
         #expect(isRejected == hasTransactions)
     }
 
-    @Test
-    func `pausing a failed topic lets the cuts continue, and makes a later failover incomplete`()
+    /// - Parameter commands: The indexes of the topics that each `--stop` command selects.
+    @Test(arguments: [[[0, 1]], [[1], [0]], [[0], [1]], [[0], [0, 1]]])
+    func `pausing a failed topic lets the cuts continue, and makes a later failover incomplete`(
+        commands: [[Int]]
+    ) throws {
+        var fixture = try withFailedTopic(hasTransactions: true)
+        var planner = try fixture.planner()
+        try fixture.submit(planner.change([planner.mirror.topics[1]], by: .pause, for: .init()))
+        try fixture.submit(fixture.cut(at: 20, time: 9))
+        for indexes in commands {
+            planner = try fixture.planner()
+            let topics = indexes.map { planner.mirror.topics[$0] }
+            try fixture.submit(planner.change(topics, by: .stop, for: .init()))
+        }
+        let failures = try fixture.planner().mirror.topics.map(\.state.failure)
+        #expect(failures[0].isEmpty && failures[1].contains("older cut"))
+    }
+
+    @Test func `the failover of a paused topic is complete if no later cut has omitted the topic`()
         throws
     {
         var fixture = try withFailedTopic(hasTransactions: true)
         var planner = try fixture.planner()
         try fixture.submit(planner.change([planner.mirror.topics[1]], by: .pause, for: .init()))
-        try fixture.submit(fixture.cut(at: 20, time: 9))
         planner = try fixture.planner()
-        try fixture.submit(planner.change(planner.mirror.topics, by: .stop, for: .init()))
-        let failures = try fixture.planner().mirror.topics.map(\.state.failure)
-        #expect(failures[0].isEmpty && failures[1].contains("older cut"))
+        try fixture.submit(planner.change([planner.mirror.topics[1]], by: .stop, for: .init()))
+        #expect(try fixture.planner().mirror.topics[1].state.failure.isEmpty)
     }
 
     @Test(arguments: [

@@ -312,20 +312,30 @@ extension MirrorPlanner {
                 "The topic has failed over at an older cut than the other topics. Its transactions after "
                 + "that cut can be incomplete."
         }
-        let isOmitted = mirror.cutTime ?? .none > Timestamp(state.cutTimeMs)
-        guard isOmitted, !state.hasCut, !state.partitions.contains(where: \.keepsOwnRecords) else {
-            return ""
-        }
+        guard isOmittedFromNewestCut(state), !state.hasCut,
+            !state.partitions.contains(where: \.keepsOwnRecords)
+        else { return "" }
         return "The topic had not caught up with the source, so its copied records are set aside."
     }
 
-    /// Returns the topics whose cut is older than the newest cut among `topics`.
+    /// Returns the topics among `topics` that the mirror's newest cut omits, or whose cut is older than the cut of
+    /// another topic among `topics`.
     private func topicsWithOlderCuts(among topics: [MirroredTopic]) -> [MirroredTopic] {
         let mirrored = topics.filter { !$0.state.phase.isDetached }
         let times = mirrored.map(\.state).map {
             $0.hasCut || $0.isInCut ? mirror.cutTime(of: $0) : .none
         }
-        return zip(mirrored, times).filter { [newest = times.max()] in $1 != newest }.map(\.0)
+        let newest = times.max()
+        return zip(mirrored, times).filter { $1 != newest || isOmittedFromNewestCut($0.state) }
+            .map(\.0)
+    }
+
+    /// Returns true if the mirror has stored a cut since a topic has left the cuts, or since its first copy has begun.
+    private func isOmittedFromNewestCut(_ state: MirroredTopicState) -> Bool {
+        guard let newest = mirror.cutTime else { return false }
+        // The times of two cuts can come from different clocks, so a later cut can have an earlier time.
+        return state.hasCut
+            ? newest != mirror.cutTime(of: state) : newest > mirror.cutTime(of: state)
     }
 
     /// Returns a warning if a failover of `topics` would not end all of these topics at the same cut.
