@@ -20,9 +20,12 @@ extension MirrorPlanner {
     /// Returns the reason why no cut of `included` may be stored, or nil if such a cut contains no partial transaction.
     package func obstacle(toCutOf included: [MirroredTopic]) -> String? {
         topics(omittedFrom: included).first(where: \.state.hasTransactions).map {
-            "Topic \($0.name) is in the state \($0.state.phase.name) and takes part in transactions, so a "
+            let canPause = Self.phase(after: .pause, of: $0.state) != nil
+            let remedy = canPause ? "pause it with --pause" : "cancel its failback with --stop"
+            return
+                "Topic \($0.name) is in the state \($0.state.phase.name) and takes part in transactions, so a "
                 + "cut without that topic could contain a part of a transaction. To continue without that "
-                + "topic, pause it with --pause."
+                + "topic, \(remedy)."
         }
     }
 
