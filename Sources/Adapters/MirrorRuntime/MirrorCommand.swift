@@ -342,16 +342,23 @@ final class MirrorCommand {
             if let warning = try planner.warning(afterSwitch: command, sourceTopics: names) {
                 result.warnings.append(warning)
             }
-            client.configs(of: topics.map(\.name), keys: SourceTopicConfigs.fence.keys.sorted()) {
+            let fenced = topics.filter { $0.state.wasSwitched && !$0.state.areProducersStopped }
+            client.configs(of: fenced.map(\.name), keys: SourceTopicConfigs.fence.keys.sorted()) {
                 [self] found in
-                // A source topic that is still read-only has only transaction markers after the last cut.
-                let writable = topics.filter {
-                    $0.state.areProducersStopped || !$0.state.wasSwitched
-                        || found.value?.configs[$0.name]?.isFenced != true
+                if let problem = found.error?.description ?? found.value?.problem {
+                    return reject(Self.uncheckedSource(problem))
                 }
+                // A source topic that is still read-only has only transaction markers after the last cut.
+                let writable = topics.filter { found.value?.configs[$0.name]?.isFenced != true }
                 writable.isEmpty ? finish() : compareEnds(of: writable, with: client, in: topology)
             }
         }
+    }
+
+    private static func uncheckedSource(_ cause: String) -> MirrorError {
+        MirrorError(
+            "The topics are writable, but the source cannot be checked for later records. Repeat the "
+                + "command before you move the clients. \(cause)")
     }
 
     private func compareEnds(
@@ -362,11 +369,7 @@ final class MirrorCommand {
         }
         client.offsets(.latest, of: expected.map(\.0), in: topology, replicaID: .max) {
             [self] ends in
-            if let failure = ends.failure {
-                return reject(
-                    MirrorError(
-                        "The topics are writable, but the source cannot be checked. \(failure)"))
-            }
+            if let failure = ends.failure { return reject(Self.uncheckedSource("\(failure)")) }
             if let (partition, end) = expected.first(where: { ends.values[$0.0]?.rawValue != $0.1 })
             {
                 return reject(
