@@ -13,6 +13,11 @@ extension Controller {
     /// The gap between the highest mirrored producer ID and the next ID that this cluster assigns after a failover. The
     /// gap skips the IDs of the source cluster's producers whose records the mirror has not copied.
     static let failoverProducerIDMargin: Int64 = 1_000_000_000
+    /// The mirrored producer IDs that a failover skips. A client of the source can choose a higher ID. Skipping that ID
+    /// would move this cluster's IDs into the range from `selfAssignedProducerIDs` on.
+    private static let skippedProducerIDs: Range<Int64> = 0..<1 << 61
+    /// The first producer ID of the range that mirrors and backups ignore, because no controller assigns it.
+    private static let selfAssignedProducerIDs: Int64 = 1 << 62
     /// The highest leader epoch that a change may request, so that later elections cannot overflow the epoch.
     private static let mirroredEpochMax = Int32.max - 1_000_000
 
@@ -53,7 +58,9 @@ extension Controller {
                 ClusterMirror.Key.hasExactOffsets, to: "\(change.hasExactOffsets)", in: resource)
         }
         for topic in change.topics { try apply(topic, ofMirror: name, in: &draft) }
-        if let acls = change.acls { try replaceAcls(ofMirror: name, with: acls, in: &draft) }
+        if let acls = change.acls {
+            try replaceAcls(ofMirror: name, with: acls, revoking: change.revokedAclIDs, in: &draft)
+        }
         // A recreated mirror must not reuse the revisions of the deleted mirror. Each revision takes at least one
         // offset of the metadata log, so the log's next offset is higher than all earlier revisions.
         let next = revision.map { $0 + 1 } ?? image.position.lastOffset.rawValue + 1
@@ -108,7 +115,12 @@ extension Controller {
             if state.phase == .stopping {
                 state.failoverEpoch = epoch
                 state.firstUnassignedProducerID = image.nextProducerID.rawValue
-                draft.reserveProducerIDs(upTo: state.maxProducerID)
+                if Self.skippedProducerIDs.contains(state.maxProducerID) {
+                    draft.reserveProducerIDs(upTo: state.maxProducerID)
+                } else if state.maxProducerID >= 0 {
+                    // This cluster may assign any mirrored ID later, so the leaders must reset their producer state.
+                    state.firstUnassignedProducerID = Self.selfAssignedProducerIDs
+                }
             }
         }
         draft.raiseLeaderEpochs(of: id, to: LeaderEpoch(epoch))
@@ -198,9 +210,11 @@ extension Controller {
 
     // MARK: ACLs
 
-    /// Creates the missing ACLs, and removes the ACLs that this mirror has created and that are no longer wanted.
+    /// Creates the missing ACLs, and removes the ACLs that are no longer wanted if this mirror has created them or if
+    /// they are among `revokedIDs`.
     private mutating func replaceAcls(
         ofMirror name: Identifier, with acls: [ClusterMirrorChange.Acl],
+        revoking revokedIDs: [UUID],
         in draft: inout MetadataDraft
     ) throws(ControllerError) {
         if let unknown = acls.first(where: { $0.binding == nil }) {
@@ -211,7 +225,8 @@ extension Controller {
                     + "ACL, or set mirror.acl.enable=false.")
         }
         let wanted = acls.compactMap(\.binding)
-        let (wantedSet, ownIDs) = (Set(wanted), Set(image.mirroredAclIDs(ofMirror: name)))
+        let wantedSet = Set(wanted)
+        let ownIDs = Set(image.mirroredAclIDs(ofMirror: name) + revokedIDs)
         var keptIDs: [UUID] = []
         image.forEachAcl { id, rule in
             guard ownIDs.contains(id) else { return }
@@ -257,8 +272,7 @@ extension MetadataDraft {
 
     /// Raises the next producer ID to at least `failoverProducerIDMargin` above `highest`.
     fileprivate mutating func reserveProducerIDs(upTo highest: Int64) {
-        guard (0..<Int64.max / 2).contains(highest),
-            highest + Controller.failoverProducerIDMargin > image.nextProducerID.rawValue,
+        guard highest + Controller.failoverProducerIDMargin > image.nextProducerID.rawValue,
             let broker = image.allBrokers.first
         else { return }
         let record = ProducerIdsRecord(

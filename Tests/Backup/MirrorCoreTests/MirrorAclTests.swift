@@ -56,6 +56,51 @@ struct MirrorAclTests {
         #expect(acls == Set(Self.all).subtracting([Self.movedGroup]) && warning.isEmpty)
     }
 
+    /// Gives this cluster `acls`, fails over its topic `orders`, and returns the configs that a failback reads.
+    private mutating func failOver(with acls: [AclBinding]) throws -> SourceTopicConfigs {
+        try follow(acls)
+        try fixture.run(.stop)
+        try fixture.submit(
+            fixture.planner().advance(fixture.progress(.init(sharedEndOffset: 0, isAligned: true))))
+        var configs = SourceTopicConfigs()
+        configs.mirrorState = try fixture.topic().state
+        return configs
+    }
+
+    @Test
+    mutating func
+        `a failback removes the ACLs that the other cluster has revoked since its failover`()
+        throws
+    {
+        let unchanged = AclBinding(.allow, "User:kept", .read, on: .topic, "orders")
+        let excluded = AclBinding(.allow, "User:moved", .read, on: .group, "excluded")
+        let prefix = AclBinding(.allow, "User:prefix", .read, on: .topic, "ord", pattern: .prefixed)
+        let neverCopied = AclBinding(.allow, "User:local", .read, on: .topic, "orders")
+        let copied = Self.all + [unchanged, excluded, prefix]
+        var origin = try failOver(with: copied)
+
+        // The former source has all ACLs, and fails back `orders` but not `stock`.
+        var former = try MirrorFixture(["mirror.groups.exclude": "excluded"])
+        let topics = former.controller.createTopics(
+            [NewTopic(name: "orders", partitions: 1), NewTopic(name: "stock", partitions: 1)],
+            validateOnly: false)
+        try former.apply(topics)
+        let creation = try former.controller.createAcls(copied + [neverCopied])
+        try former.apply(creation)
+        try former.start()
+        origin.mirrorState?.sourceTopicID = try former.topic().id.uuid
+        let (source, configs) = (
+            [ClusterMirrorChange.Acl(unchanged)], ["orders" as Identifier: origin]
+        )
+        try former.submit(former.planner().follow(acls: source, configs: configs))
+
+        var removed = Set(copied + [neverCopied])
+        former.image.forEachAcl { removed.remove($1) }
+        #expect(removed == [Self.movedTopic, Self.movedGroup, prefix])
+        let warning = try former.planner().warning(aboutAclsMissingFrom: source, configs: configs)
+        #expect(warning?.contains("for User:audit on *, User:local on orders.") == true)
+    }
+
     @Test mutating func `a local ACL of a mirrored topic that the source lacks causes a warning`()
         throws
     {

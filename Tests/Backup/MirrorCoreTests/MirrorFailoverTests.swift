@@ -152,6 +152,30 @@ struct MirrorFailoverTests {
         #expect(try fixture.topic().state.phase == .logAlignment)
     }
 
+    @Test(arguments: [false, true])
+    func `a failed topic that stops the cuts names a command that lets the cuts continue`(
+        isFailback: Bool
+    ) throws {
+        var fixture = try isFailback ? failingBack().0 : withCut()
+        try fixture.submit(fixture.planner().follow([:], configs: [:]))
+        try fixture.submit(fixture.planner().recordTransactions(in: [fixture.topic()]))
+        let obstacle = try #require(try fixture.planner().obstacle(toCutOf: []))
+        try fixture.run(obstacle.contains("--pause") ? .pause : .stop)
+        #expect(try fixture.planner().obstacle(toCutOf: []) == nil)
+    }
+
+    @Test
+    func `a failover resets the producers if a mirrored producer ID is too high to be skipped`()
+        throws
+    {
+        var fixture = try withCut()
+        let highest = BackupState.selfAssignedProducerIDs.rawValue - 5
+        try fixture.submit(fixture.cut(at: 20, maxProducerID: highest))
+        try fixture.run(.stop)
+        let limit = try fixture.topic().state.firstUnassignedProducerID
+        #expect(limit > highest && fixture.image.nextProducerID.rawValue == 0)
+    }
+
     @Test func `a failback waits for the group coordinators, and its cuts keep the shared end`()
         throws
     {

@@ -26,6 +26,13 @@ def allow(cluster, user, operation, *resource, action="--add"):
     )
 
 
+def mirror_as_ann(source, destination, password=None):
+    mirror = Mirror(source, destination, "--command-config", destination.properties("ann"))
+    with open(source.properties("ann", password, "SCRAM-SHA-256")) as login, open(mirror.file, "a") as file:
+        file.write(login.read())
+    return mirror
+
+
 class Security(MirrorTestCase):
     def test_missing_rights_are_reported_acls_follow_and_the_password_stays_hidden(self):
         source = self.enterContext(LoginCluster(1, encrypted=True, **SECURED)).start(LIMIT)
@@ -33,13 +40,7 @@ class Security(MirrorTestCase):
         as_admin(source, "topics", "--create", "--topic", "orders")
         as_admin(source, "console-producer", "--topic", "orders", input="a\nb\n")
 
-        def mirror_as(password):
-            mirror = Mirror(source, destination, "--command-config", destination.properties("ann"))
-            with open(source.properties("ann", password, "SCRAM-SHA-256")) as login, open(mirror.file, "a") as file:
-                file.write(login.read())
-            return mirror
-
-        mirror, wrong = mirror_as(None), mirror_as("wrong")
+        mirror, wrong = mirror_as_ann(source, destination), mirror_as_ann(source, destination, "wrong")
         self.assertIn("ALTER permission", mirror.error_of("--create", "--mirror-config", mirror.file))
         self.assertIn("DESCRIBE permission", mirror.error_of("--describe"))
         allow(destination, "ann", "Alter", "--cluster")
@@ -58,7 +59,8 @@ class Security(MirrorTestCase):
         self.assertRegex(str(mirror.describe()["warnings"]), "ACLs are not copied.*at-least-once")
 
         allow(source, "ann", "Describe", "--cluster")
-        allow(source, "bob", "Read", "--topic", "orders")
+        for user in ("carol", "bob"):
+            allow(source, user, "Read", "--topic", "orders")
         self.until("the new ACL", lambda: "User:bob" in as_admin(destination, "acls", "--list"))
         allow(source, "bob", "Read", "--topic", "orders", action="--remove")
         self.until("the removal of the ACL", lambda: "User:bob" not in as_admin(destination, "acls", "--list"))
@@ -76,3 +78,22 @@ class Security(MirrorTestCase):
             destination, "configs", "--describe", "--all", "--entity-type", "brokers", "--entity-name", "1"
         )
         self.assertNotIn(PASSWORDS["ann"], configs + node.tail(100_000) + mirror.tool("--describe", "--json").stdout)
+
+        self.check_failback(destination, source)
+
+    def check_failback(self, active, former):
+        """Checks that a failback removes a revoked ACL, and that a switch fails if it cannot check its source."""
+        allow(active, "carol", "Read", "--topic", "orders", action="--remove")
+        allow(active, "ann", "AlterConfigs", "--topic", "orders")
+        allow(former, "ann", "Alter", "--cluster")
+        allow(former, "dave", "Read", "--topic", "orders")
+        failback = mirror_as_ann(active, former).create()
+        failback.tool("--start", "--topics", "orders")
+        failback.tool("--switch", "--topics", "orders")
+        acls = as_admin(former, "acls", "--list")
+        self.assertEqual(["User:carol" in acls, "User:dave" in acls], [False, True])
+
+        for operation in ("AlterConfigs", "DescribeConfigs"):
+            allow(active, "ann", operation, "--topic", "orders", action="--remove")
+        error = failback.error_of("--switch", "--topics", "orders")
+        self.assertRegex(error, "the source cannot be checked.*denies DESCRIBE_CONFIGS")

@@ -27,11 +27,15 @@ extension MirrorCoordinator {
         /// True if the source denies DESCRIBE on `__consumer_offsets`, and therefore omits it from its metadata.
         var isOffsetsTopicHidden = false
 
-        var problems: [String] {
-            refreshProblems
-                + refusedTopics.sorted { $0.key < $1.key }.map {
-                    "Topic \($0.key) is not mirrored. \($0.value)"
-                }
+        /// The messages that the coordinator reports. A refresh collects its messages over several requests, so the
+        /// earlier messages remain until the refresh is complete.
+        var reported: (problems: [String], warnings: [String]) = ([], [])
+
+        mutating func reportMessages() {
+            let refusals = refusedTopics.sorted { $0.key < $1.key }.map {
+                "Topic \($0.key) is not mirrored. \($0.value)"
+            }
+            reported = (refreshProblems + refusals, warnings)
         }
     }
 
@@ -41,6 +45,21 @@ extension MirrorCoordinator {
     /// Makes the destination follow the source. `then` receives true if the mirror has changed.
     func follow(
         _ topology: ClusterTopology, _ planner: MirrorPlanner,
+        then: @escaping SourceCluster.Completion<Bool>
+    ) {
+        copyChanges(of: topology, planner) { [self] result in
+            if result.error == nil {
+                following.reportMessages()
+            } else {
+                // The next round repeats an interrupted refresh, so that a switch cannot finish without its changes.
+                (following.refreshTime, following.configChanges) = (.zero, [:])
+            }
+            then(result)
+        }
+    }
+
+    private func copyChanges(
+        of topology: ClusterTopology, _ planner: MirrorPlanner,
         then: @escaping SourceCluster.Completion<Bool>
     ) {
         let topics = SourceTopic.all(in: topology)
@@ -80,7 +99,7 @@ extension MirrorCoordinator {
                     changes.append((change, name))
                 }
             }
-            refreshPermissions(isDue: isDue, topology, planner) { [self] aclChange in
+            refreshPermissions(isDue: isDue, topology, found.configs, planner) { [self] aclChange in
                 if let aclChange { changes.append((aclChange, nil)) }
                 guard !changes.isEmpty else { return then(.success(false)) }
                 // Confirm the topology with all source brokers, so that one broker's stale metadata cannot fail a
@@ -138,7 +157,7 @@ extension MirrorCoordinator {
             refreshTime: loop.now + settings.refreshInterval,
             phases: planner.mirror.topics.map(\.state.phase),
             refreshProblems: [found.problem].compactMap { $0 },
-            isOffsetsTopicHidden: following.isOffsetsTopicHidden)
+            isOffsetsTopicHidden: following.isOffsetsTopicHidden, reported: following.reported)
         following.warnings = existing.map {
             "Topic \($0) is not mirrored, because it already exists in this cluster. Start it with --start, or "
                 + "exclude it with --exclude."
@@ -181,7 +200,8 @@ extension MirrorCoordinator {
     /// Checks whether the source hides its group offsets, and compares the ACLs. `then` receives the change of the
     /// ACLs.
     private func refreshPermissions(
-        isDue: Bool, _ topology: ClusterTopology, _ planner: MirrorPlanner,
+        isDue: Bool, _ topology: ClusterTopology, _ configs: [Identifier: SourceTopicConfigs],
+        _ planner: MirrorPlanner,
         then: @escaping (ClusterMirrorChange?) -> Void
     ) {
         guard isDue, planner.mirror.topics.contains(where: \.state.phase.isCopying) else {
@@ -190,7 +210,7 @@ extension MirrorCoordinator {
         let offsets = TopicSelection.offsetsTopic
         guard topology.partitions[TopicPartition(offsets, 0)] == nil else {
             following.isOffsetsTopicHidden = false
-            return compareAcls(planner, then: then)
+            return compareAcls(configs, planner, then: then)
         }
         source.admin.metadata(of: [offsets]) { [self] result in
             if let metadata = result.value {
@@ -200,12 +220,13 @@ extension MirrorCoordinator {
                     following.isOffsetsTopicHidden = false
                 }
             }
-            compareAcls(planner, then: then)
+            compareAcls(configs, planner, then: then)
         }
     }
 
     private func compareAcls(
-        _ planner: MirrorPlanner, then: @escaping (ClusterMirrorChange?) -> Void
+        _ configs: [Identifier: SourceTopicConfigs], _ planner: MirrorPlanner,
+        then: @escaping (ClusterMirrorChange?) -> Void
     ) {
         guard settings.copiesAcls else { return then(nil) }
         source.acls { [self] result in
@@ -217,10 +238,10 @@ extension MirrorCoordinator {
                 following.warnings += MirrorPlanner.omittedAcls(among: acls).prefix(3).map {
                     "The mirror does not copy \($0.codes), because that ACL has an unknown code."
                 }
-                following.warnings += [planner.warning(aboutAclsMissingFrom: acls)].compactMap {
-                    $0
+                if let warning = planner.warning(aboutAclsMissingFrom: acls, configs: configs) {
+                    following.warnings.append(warning)
                 }
-                return then(planner.follow(acls: acls))
+                return then(planner.follow(acls: acls, configs: configs))
             }
             if !acls.isEmpty {
                 following.warnings.append(
@@ -245,7 +266,6 @@ extension MirrorCoordinator {
             if result.error == nil { logPhases(of: next.change) }
             if let error = result.error {
                 guard error.code != .invalidUpdateVersion, error.code.retryPolicy == .fail else {
-                    following.configChanges = [:]
                     return then(.failure(BackupError(error.description)))
                 }
                 if let name = next.newTopic {

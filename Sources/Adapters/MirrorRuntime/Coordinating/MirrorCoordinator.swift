@@ -94,13 +94,13 @@ final class MirrorCoordinator {
             loop.wallTime.rawValue, confirmedCutTime.rawValue
         )
         var problems =
-            following.problems
+            following.reported.problems
             + [fenceProblem ?? switchProblem, failoverProblem, unfencing.problem].compactMap { $0 }
         if let roundFailure, loop.now - roundFailure.since >= Self.failureGracePeriod {
             problems.append("No new cut can be taken. \(roundFailure.cause)")
         }
         report.problems += problems.map { $0.truncated(toBytes: 2_000) }
-        report.warnings += following.warnings.map { $0.truncated(toBytes: 2_000) }
+        report.warnings += following.reported.warnings.map { $0.truncated(toBytes: 2_000) }
     }
 
     /// Returns the planner for this broker's metadata, or nil until that metadata has the coordinator's latest change.

@@ -2,7 +2,7 @@ package import InternalRecords
 internal import Metadata
 package import Model
 
-/// The decisions about the ACLs that follow the source (decision 0477).
+/// The decisions about the ACLs that follow the source (decisions 0477 and 0488).
 ///
 /// The applications of a topic that has failed over use this cluster, so the source's ACLs no longer control their
 /// access. The mirror removes no ACL that concerns such a topic, and creates no ACL that concerns only such topics.
@@ -10,18 +10,19 @@ extension MirrorPlanner {
     /// Returns the ACLs of the source that concern the mirrored topics, the mirror's groups, or a transactional ID.
     package func relevantAcls(among acls: [ClusterMirrorChange.Acl]) -> [ClusterMirrorChange.Acl] {
         let scopes = AclScopes(of: mirror, in: image)
-        return acls.filter { acl in
-            let scope = scopes.scope(of: acl)
-            if acl.resourceType == AclResourceType.topic.rawValue {
-                return scope.contains(.mirrored)
-            }
-            guard scope != .failedOver else { return false }
-            if acl.resourceType == AclResourceType.group.rawValue {
-                return acl.patternType != PatternType.literal.rawValue || acl.resourceName == "*"
-                    || settings.selects(group: acl.resourceName)
-            }
-            return acl.resourceType == AclResourceType.transactionalID.rawValue
+        return acls.filter { isRelevant($0, scopes) }
+    }
+
+    private func isRelevant(_ acl: ClusterMirrorChange.Acl, _ scopes: AclScopes) -> Bool {
+        let scope = scopes.scope(of: acl).subtracting(.unmirrored)
+        if acl.resourceType == AclResourceType.topic.rawValue {
+            return scope.contains(.mirrored)
         }
+        guard scope != .failedOver else { return false }
+        if acl.resourceType == AclResourceType.group.rawValue {
+            return acl.isPattern || settings.selects(group: acl.resourceName)
+        }
+        return acl.resourceType == AclResourceType.transactionalID.rawValue
     }
 
     /// Returns the ALLOW rules that this cluster cannot represent. The mirror omits these rules with a warning. That is
@@ -34,9 +35,13 @@ extension MirrorPlanner {
 
     /// Returns the change that gives the mirror these ACLs, or nil if the cluster has exactly these ACLs already. The
     /// controller rejects the change if an ACL that may deny access has an unknown code.
-    package func follow(acls all: [ClusterMirrorChange.Acl]) -> ClusterMirrorChange? {
+    ///
+    /// - Parameter configs: The configs of the source's topics, which show whether a topic is a failback.
+    package func follow(
+        acls all: [ClusterMirrorChange.Acl], configs: [Identifier: SourceTopicConfigs] = [:]
+    ) -> ClusterMirrorChange? {
         let acls = all.filter { Self.omittedAcls(among: [$0]).isEmpty }
-        let extra = localAcls(missingFrom: acls)
+        let extra = localAcls(missingFrom: acls, configs)
         var missing = Set(acls.compactMap(\.binding))
         image.forEachAcl { missing.remove($1) }
         guard
@@ -45,15 +50,18 @@ extension MirrorPlanner {
         else { return nil }
         var result = change([])
         result.acls = acls + extra.filter { $0.isCopied && !$0.isObsolete }.map { .init($0.rule) }
+        result.revokedAclIDs = extra.filter { $0.isObsolete && !$0.isCopied }.map(\.id)
         return result
     }
 
-    /// Returns a warning if this cluster keeps ACLs of a mirrored topic that the source lacks. After a failback, these
-    /// are the ACLs that were revoked while the applications used the other cluster.
-    package func warning(aboutAclsMissingFrom acls: [ClusterMirrorChange.Acl]) -> String? {
-        let kept = localAcls(missingFrom: acls).filter {
+    /// Returns a warning if this cluster keeps ACLs of a mirrored topic that the source lacks.
+    package func warning(
+        aboutAclsMissingFrom acls: [ClusterMirrorChange.Acl],
+        configs: [Identifier: SourceTopicConfigs] = [:]
+    ) -> String? {
+        let kept = localAcls(missingFrom: acls, configs).filter {
             $0.scope.contains(.mirrored) && !$0.isObsolete
-                && ($0.isCopied || $0.rule.kind == .topic)
+                && ($0.isCopied || $0.isRevoked || $0.rule.kind == .topic)
         }
         guard !kept.isEmpty else { return nil }
         let examples = kept.map { "\($0.rule.principal) on \($0.rule.name)" }
@@ -65,45 +73,116 @@ extension MirrorPlanner {
 
     /// An ACL of this cluster that the source lacks.
     private struct LocalAcl {
+        let id: UUID
         let rule: AclBinding
         let scope: AclScope
         /// True if this mirror has created the ACL.
         let isCopied: Bool
+        /// True if this mirror is a failback, and the source had the ACL when it failed over from this cluster.
+        let isRevoked: Bool
 
         /// True if the mirror removes the ACL.
-        var isObsolete: Bool { isCopied && !scope.contains(.failedOver) }
+        var isObsolete: Bool {
+            !scope.contains(.failedOver) && (isCopied || isRevoked && !scope.contains(.unmirrored))
+        }
     }
 
-    private func localAcls(missingFrom acls: [ClusterMirrorChange.Acl]) -> [LocalAcl] {
-        let (source, scopes) = (Set(acls.compactMap(\.binding)), AclScopes(of: mirror, in: image))
+    private func localAcls(
+        missingFrom acls: [ClusterMirrorChange.Acl], _ configs: [Identifier: SourceTopicConfigs]
+    ) -> [LocalAcl] {
+        let hashes = failoverAclHashes(in: configs)
+        let source = Set(acls.compactMap(\.binding))
+        let scopes = AclScopes(of: mirror, in: image, includesUnmirrored: !hashes.isEmpty)
         let copiedIDs = Set(image.mirroredAclIDs(ofMirror: mirror.name))
         var found: [LocalAcl] = []
         image.forEachAcl { id, rule in
             guard !source.contains(rule) else { return }
-            let scope = scopes.scope(of: .init(rule))
-            found.append(LocalAcl(rule: rule, scope: scope, isCopied: copiedIDs.contains(id)))
+            let acl = ClusterMirrorChange.Acl(rule)
+            // `acls` omits the source's irrelevant ACLs, so their absence does not prove a revocation.
+            let isRevoked = hashes.contains(acl.stableHash) && isRelevant(acl, scopes)
+            found.append(
+                LocalAcl(
+                    id: id, rule: rule, scope: scopes.scope(of: acl),
+                    isCopied: copiedIDs.contains(id), isRevoked: isRevoked))
         }
         return found
     }
+
+    // MARK: Failbacks
+
+    /// The largest number of ACL hashes in the states of all topics of a mirror. The limit keeps the change that
+    /// finishes a failover far below the size limit of the metadata log.
+    private static let aclHashesMax = 50_000
+
+    /// Returns the hashes of this cluster's ACLs that concern each of `topics` (decision 0488). The hashes of the topic
+    /// ACLs come first, so that the limit omits the ACLs of groups and transactional IDs first.
+    func aclHashes(of topics: [Identifier]) -> [Identifier: [Int64]] {
+        guard !topics.isEmpty else { return [:] }
+        typealias Entry = (acl: ClusterMirrorChange.Acl, hash: Int64)
+        var (named, patterns): ([Identifier: [Entry]], [Entry]) = ([:], [])
+        var byPrincipal: [Identifier: [Int64]] = [:]
+        image.forEachAcl { _, rule in
+            let acl = ClusterMirrorChange.Acl(rule)
+            if rule.kind == .group || rule.kind == .transactionalID {
+                byPrincipal[rule.principal, default: []].append(acl.stableHash)
+            } else if rule.kind == .topic, acl.isPattern {
+                patterns.append((acl, acl.stableHash))
+            } else if rule.kind == .topic {
+                named[rule.name, default: []].append((acl, acl.stableHash))
+            }
+        }
+        let limit = Self.aclHashesMax / mirror.topics.count
+        var result: [Identifier: [Int64]] = [:]
+        for topic in topics {
+            let matching = named[topic, default: []] + patterns.filter { $0.acl.matches(topic) }
+            var hashes = matching.prefix(limit).map(\.hash)
+            for principal in Set(matching.map(\.acl.principal) + [AclScopes.anyPrincipal]).sorted()
+            {
+                hashes += byPrincipal[principal, default: []].prefix(limit - hashes.count)
+            }
+            result[topic] = hashes
+        }
+        return result
+    }
+
+    /// Returns the hashes of the ACLs that the source had when its topics failed over from this cluster's topics.
+    private func failoverAclHashes(in configs: [Identifier: SourceTopicConfigs]) -> Set<Int64> {
+        Set(
+            mirror.topics.flatMap { topic -> [Int64] in
+                guard let origin = configs[topic.name]?.mirrorState, origin.phase == .stopped,
+                    origin.sourceTopicID == topic.id.uuid
+                else { return [] }
+                return origin.failoverAclHashes
+            })
+    }
 }
 
-/// The scope of an ACL: whether the ACL concerns topics that are still mirrored, topics that have failed over, or both.
+/// The scope of an ACL: the kinds of topics that the ACL concerns.
 private struct AclScope: OptionSet {
     let rawValue: UInt8
 
     static let mirrored = AclScope(rawValue: 1)
     static let failedOver = AclScope(rawValue: 2)
+    /// The topics of this cluster that do not belong to the mirror, except for the internal topics.
+    static let unmirrored = AclScope(rawValue: 4)
 }
 
 /// The scopes of ACLs in one mirror. The ACL of a topic concerns the topics that it matches. Any other ACL concerns the
 /// topics for which its principal has an ACL in this cluster.
 private struct AclScopes {
-    private static let anyPrincipal: Identifier = "User:*"
+    static let anyPrincipal: Identifier = "User:*"
 
     private var topics: [Identifier: AclScope] = [:]
     private var principals: [Identifier: AclScope] = [:]
 
-    init(of mirror: ClusterMirror, in image: MetadataImage) {
+    init(of mirror: ClusterMirror, in image: MetadataImage, includesUnmirrored: Bool = false) {
+        if includesUnmirrored {
+            var unmirrored: [Identifier: AclScope] = [:]
+            image.forEachTopic {
+                if !$0.name.text.hasPrefix("__") { unmirrored[$0.name] = .unmirrored }
+            }
+            topics = unmirrored
+        }
         for topic in mirror.topics {
             topics[topic.name] = topic.state.phase.isDetached ? .failedOver : .mirrored
         }
@@ -120,12 +199,8 @@ private struct AclScopes {
             if acl.principal == Self.anyPrincipal { return AclScope(topics.values) }
             return AclScope([acl.principal, Self.anyPrincipal].compactMap { principals[$0] })
         }
-        if acl.patternType == PatternType.prefixed.rawValue {
-            return AclScope(topics.filter { $0.key.text.hasPrefix(acl.resourceName.text) }.values)
-        }
-        // A pattern of an unknown type may match any name.
-        let matchesAll = acl.patternType != PatternType.literal.rawValue || acl.resourceName == "*"
-        return matchesAll ? AclScope(topics.values) : topics[acl.resourceName] ?? []
+        guard acl.isPattern else { return topics[acl.resourceName] ?? [] }
+        return AclScope(topics.filter { acl.matches($0.key) }.values)
     }
 }
 
@@ -135,5 +210,28 @@ extension ClusterMirrorChange.Acl {
             resourceType: rule.kind.rawValue, resourceName: rule.name,
             patternType: rule.pattern.rawValue, principal: rule.principal, host: rule.host,
             operation: rule.operation.rawValue, permissionType: rule.permission.rawValue)
+    }
+
+    /// True if the ACL can match more than one name.
+    fileprivate var isPattern: Bool {
+        patternType != PatternType.literal.rawValue || resourceName == "*"
+    }
+
+    /// Returns true if the ACL matches a resource name. A pattern of an unknown type may match any name.
+    fileprivate func matches(_ name: Identifier) -> Bool {
+        patternType == PatternType.prefixed.rawValue
+            ? name.text.hasPrefix(resourceName.text) : isPattern || resourceName == name
+    }
+
+    /// The 64-bit FNV-1a hash of all fields. Two clusters compare these hashes, so the function must never change.
+    fileprivate var stableHash: Int64 {
+        var bytes = [resourceType, patternType, operation, permissionType].map(
+            UInt8.init(bitPattern:))
+        // UTF-8 never contains the byte 0xff, so that byte separates the names.
+        for name in [resourceName, principal, host] { bytes += Array(name.text.utf8) + [0xff] }
+        let hash = bytes.reduce(0xcbf2_9ce4_8422_2325 as UInt64) {
+            ($0 ^ UInt64($1)) &* 0x100_0000_01b3
+        }
+        return Int64(bitPattern: hash)
     }
 }

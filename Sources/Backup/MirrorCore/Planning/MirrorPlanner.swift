@@ -67,7 +67,13 @@ package struct MirrorPlanner {
     /// Returns the change that moves topics to their next phase once their leaders are ready, or nil if no topic is
     /// ready. These steps do not need the source.
     package func advance(_ progress: MirrorProgress) -> ClusterMirrorChange? {
-        let changes = mirror.topics.compactMap { advance($0, progress) }
+        let ready = mirror.topics.filter { advance($0, progress) != nil }
+        let hashes = aclHashes(of: ready.filter { $0.state.phase == .stopping }.map(\.name))
+        let changes = ready.compactMap { topic in
+            var topic = topic
+            topic.state.failoverAclHashes = hashes[topic.name] ?? []
+            return advance(topic, progress)
+        }
         return changes.isEmpty ? nil : change(cancellingSwitchAfterFailure(changes))
     }
 
