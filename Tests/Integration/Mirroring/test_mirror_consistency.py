@@ -3,14 +3,11 @@
 import json
 import os
 
-import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from support.console.console_data import client_settings, commit, committed
 from support.storage.backups import LIMIT, read
 from support.storage.mirrors import MirrorTestCase, delete_records, new_cluster, write
-
-pytestmark = pytest.mark.deferrable
 
 COMPACTED = {"cleanup_policy": "compact", "segment_ms": 100, "min_cleanable_dirty_ratio": 0.01}
 
