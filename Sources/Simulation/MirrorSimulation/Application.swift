@@ -23,6 +23,8 @@ final class Application: @unchecked Sendable {
     private static let notesPerBatch = 6
 
     let bank: BankApplication
+    /// The offsets of the notes that are not the first record of their batch.
+    private(set) var offsetsInsideBatches: Set<Int64> = []
     private let cluster: SimulatedCluster
     private let host: SimulatedClientHost
     private var nextNumber: Int
@@ -35,6 +37,9 @@ final class Application: @unchecked Sendable {
         nextNumber = generation * Self.generationDistance
         bank = BankApplication(in: cluster, pauseMax: 1_500)
         (bank.transferCount, bank.auditsSlowly) = (nextNumber, true)
+        bank.hasLongTransfers = true
+        // One teller retires with each generation, so no later record hides the loss of that teller's last transfer.
+        bank.firstTeller = generation
         bank.start()
         host.runtime.loop.post { [self] in
             writeNotes(with: LoopProducer(host.configuration, runtime: host.runtime))
@@ -57,9 +62,14 @@ final class Application: @unchecked Sendable {
     private func writeNotes(with producer: LoopProducer) {
         let note = ProducerRecord(
             topic: BankApplication.ledger, partition: 0, value: SharedBytes(utf8: "note"))
-        // A switch makes the topic read-only, which ends the notes.
-        producer.send(Array(repeating: note, count: Self.notesPerBatch)) { [self] error in
-            if error == nil { after(100...400) { [self] in writeNotes(with: producer) } }
+        for number in 1...Self.notesPerBatch {
+            producer.send(note) { [self] result in
+                // A switch makes the topic read-only, which ends the notes.
+                guard case .success(let written) = result else { return }
+                if number > 1 { offsetsInsideBatches.insert(written.offset.rawValue) }
+                guard number == Self.notesPerBatch else { return }
+                after(100...400) { [self] in writeNotes(with: producer) }
+            }
         }
     }
 

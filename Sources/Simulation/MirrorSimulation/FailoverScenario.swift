@@ -221,8 +221,24 @@ package final class FailoverScenario {
 
     // MARK: Failover
 
+    /// Waits a few seconds for a cut that ends inside a batch, because a failure at a random time rarely follows such a
+    /// cut.
+    private func waitForCutInsideBatch() {
+        let deadline = time.now + .seconds(6)
+        while time.now < deadline, !time.isHalted {
+            let ledger = mirroredTopics.first { $0.name == BankApplication.ledger }
+            if let end = ledger?.state.partitions[0].endOffset,
+                application?.offsetsInsideBatches.contains(end) == true
+            {
+                return timeline.add("the newest cut ends inside a batch")
+            }
+            advance(.milliseconds(50))
+        }
+    }
+
     /// Makes the standby site writable, and ends the application.
     private func move(by move: Move) throws(MirrorViolation) {
+        if move != .plannedSwitch, isChosen(oneIn: 2) { waitForCutInsideBatch() }
         timeline.add("the application moves by \(move)")
         if move == .isolation {
             forEachLink { standby.cluster.network.cut(from: $0, to: $1) }

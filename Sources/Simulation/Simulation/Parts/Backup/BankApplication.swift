@@ -30,7 +30,11 @@ package final class BankApplication: @unchecked Sendable {
     package private(set) var aborted: Set<String> = []
     /// The number of the latest transfer, which is part of the transfer's name.
     package var transferCount = 0
-    /// If true, the auditor processes only a few records in each transaction, so it commits offsets inside batches.
+    /// The number in the name of the first teller.
+    package var firstTeller = 0
+    /// If true, some transactions stay open for longer than the search for a cut.
+    package var hasLongTransfers = false
+    /// If true, the auditor processes only a few records in most transactions, so it commits offsets inside batches.
     package var auditsSlowly = false
     var isStopped = false
     private let cluster: SimulatedCluster
@@ -45,7 +49,7 @@ package final class BankApplication: @unchecked Sendable {
     }
 
     package func start() {
-        for teller in 0..<Self.tellerCount {
+        for teller in firstTeller..<firstTeller + Self.tellerCount {
             let host = addHost()
             host.runtime.loop.post { [self] in startTeller("teller-\(teller)", on: host) }
         }
@@ -114,7 +118,8 @@ package final class BankApplication: @unchecked Sendable {
         do { try producer.beginTransaction() } catch { return then(error) }
         producer.send([entry(-amount)]) { [self] error in
             guard error == nil else { return then(error) }
-            after(0...40, on: producer.loop) { [self] in
+            let isLong = hasLongTransfers && cluster.randomInt(1...3) == 1
+            after(isLong ? 200...500 : 0...40, on: producer.loop) { [self] in
                 producer.send([entry(amount), last]) { [self] error in
                     guard error == nil else { return then(error) }
                     guard cluster.randomInt(0...5) > 0 else {
@@ -160,7 +165,10 @@ package final class BankApplication: @unchecked Sendable {
         from consumer: LoopConsumer, to producer: LoopProducer, onFailure: @escaping () -> Void
     ) {
         guard !isStopped else { return consumer.close() }
-        consumer.poll(atMost: auditsSlowly ? 4 : 1 << 20, timeout: .seconds(1)) { [self] result in
+        // A slow auditor sometimes processes its whole backlog and then pauses. With transaction version 1, a mirror
+        // finds no cut until the producer pauses (decision 0489).
+        let catchesUp = !auditsSlowly || cluster.randomInt(1...12) == 1
+        consumer.poll(atMost: catchesUp ? 1 << 20 : 4, timeout: .seconds(1)) { [self] result in
             var records: [ProducerRecord] = []
             var offsets: [TopicPartition: CommittedOffset] = [:]
             do throws(ClientError) {
@@ -184,7 +192,8 @@ package final class BankApplication: @unchecked Sendable {
                 [self] error in
                 guard error == nil else { return onFailure() }
                 let next = { [self] in audit(from: consumer, to: producer, onFailure: onFailure) }
-                auditsSlowly ? after(30...90, on: producer.loop, next) : next()
+                guard auditsSlowly else { return next() }
+                after(catchesUp ? 400...600 : 30...90, on: producer.loop, next)
             }
         }
     }
