@@ -139,8 +139,10 @@ final class CutSearch {
             case .undecided(let partition, let producer):
                 fail(
                     "The transaction of producer \(producer.rawValue) in \(partition) cannot be placed "
-                        + "before or after a cut. If this persists, grant DESCRIBE on all transactional "
-                        + "IDs in the source, and run `martlet transactions find-hanging` there.")
+                        + "before or after a cut. If the producer commits without a pause, raise its commit "
+                        + "interval above three round trips of the link, or use transaction version 2 "
+                        + "(Kafka 4). Otherwise, grant DESCRIBE on all transactional IDs in the source, "
+                        + "and run `martlet transactions find-hanging` there.")
             }
         }
     }
