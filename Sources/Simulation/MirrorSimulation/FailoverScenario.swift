@@ -120,8 +120,11 @@ package final class FailoverScenario {
     /// all topics, and all transfers that were acknowledged when the faults ended.
     private func startMirror() throws(MirrorViolation) {
         standby.endFaults()
-        let image = writable.cluster.checker.committedMetadata
-        let late = (0..<round).map(Self.lateLedger).filter { image.topicID(named: $0) != nil }
+        // A topic that was created after the cut of a failover stays behind, with parts of divergent transactions.
+        let moved = writable.cluster.checker.committedMetadata.clusterMirror(Self.mirrorName)
+        let late = (0..<round).map(Self.lateLedger).filter { name in
+            moved?.topics.contains { $0.name == name } == true
+        }
         let topics = Self.partitionCounts.map(\.topic) + late
         for topic in topics + [Self.lateLedger(of: round)] {
             standby.cluster.checker.stopChecking(topic: topic)
@@ -224,7 +227,9 @@ package final class FailoverScenario {
     /// Waits a few seconds for a cut that ends inside a batch, because a failure at a random time rarely follows such a
     /// cut.
     private func waitForCutInsideBatch() {
-        let deadline = time.now + .seconds(6)
+        // A transfer in the partition of the notes would move the cut to the end of its own batch.
+        application?.bank.accounts.removeAll { $0 == TopicPartition(BankApplication.ledger, 0) }
+        let deadline = time.now + .seconds(8)
         while time.now < deadline, !time.isHalted {
             let ledger = mirroredTopics.first { $0.name == BankApplication.ledger }
             if let end = ledger?.state.partitions[0].endOffset,
