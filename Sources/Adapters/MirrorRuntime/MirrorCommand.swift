@@ -250,18 +250,23 @@ final class MirrorCommand {
                     if let problem = found.error?.description ?? found.value?.problem {
                         return reject(MirrorError(problem))
                     }
-                    start(
+                    let candidates: [MirrorPlanner.Candidate] =
                         names.compactMap { name in
                             guard let topic = topics[name], let configs = found.value?.configs[name]
                             else { return nil }
                             return MirrorPlanner.Candidate(name, topic, configs)
-                        })
+                        }
+                    attempt { () throws(MirrorError) in
+                        try start(candidates, sourceTopics: Set(topics.keys))
+                    }
                 }
             }
         }
     }
 
-    private func start(_ candidates: [MirrorPlanner.Candidate]) {
+    private func start(_ candidates: [MirrorPlanner.Candidate], sourceTopics: Set<Identifier>)
+        throws(MirrorError)
+    {
         let existing = result.selectedTopics.compactMap { context.image.topicID(named: $0)?.uuid }
         let isFailback = candidates.contains { candidate in
             context.image.topicID(named: candidate.name).map(candidate.hasFailedOver(from:)) == true
@@ -270,6 +275,11 @@ final class MirrorCommand {
             result.warnings.append(
                 "This is a failback. The records that this cluster has received after the failover's cut are "
                     + "set aside. List them with martlet set-aside.")
+            if let warning = try planner().warning(
+                aboutFailback: command, sourceTopics: sourceTopics)
+            {
+                result.warnings.append(warning)
+            }
         }
         manager.queryProgress(ClusterMirrorQuery(mirrorName: name, otherTopicIDs: existing)) {
             [self] progress in

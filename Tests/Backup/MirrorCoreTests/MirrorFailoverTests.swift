@@ -176,6 +176,18 @@ struct MirrorFailoverTests {
         #expect(limit > highest && fixture.image.nextProducerID.rawValue == 0)
     }
 
+    @Test func `a failback warns of a matching topic that only the former source has`() throws {
+        let planner = try failingBack().0.planner()
+        let cases: [(pattern: String, source: Set<Identifier>)] = [
+            (".*", []), (".*", ["orders"]), ("stock.*", []),
+        ]
+        let warns = try cases.map {
+            try planner.warning(aboutFailback: .init(topics: [$0.pattern]), sourceTopics: $0.source)
+                != nil
+        }
+        #expect(warns == [true, false, false])
+    }
+
     @Test func `a failback waits for the group coordinators, and its cuts keep the shared end`()
         throws
     {

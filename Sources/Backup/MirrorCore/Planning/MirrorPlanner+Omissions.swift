@@ -29,6 +29,28 @@ extension MirrorPlanner {
         }
     }
 
+    /// Returns a warning if the patterns of a failback match a topic that only this cluster has. If that topic was
+    /// created after the failover's cut, it can keep one part of a transaction whose other parts are set aside.
+    package func warning(aboutFailback command: ClusterMirrorCommand, sourceTopics: Set<Identifier>)
+        throws(MirrorError) -> String?
+    {
+        let (included, excluded) = (
+            try NamePatterns(command.topics), try NamePatterns(command.excludedTopics)
+        )
+        var names: [Identifier] = []
+        image.forEachTopic { names.append($0.name) }
+        names.removeAll {
+            $0.text.hasPrefix("__") || sourceTopics.contains($0) || !included.matches($0)
+                || excluded.matches($0)
+        }
+        guard let first = names.first else { return nil }
+        let others = names.count > 1 ? " and \(names.count - 1) other topic(s)" : ""
+        return
+            "The source lacks topic \(first)\(others), which the failback leaves unchanged. A topic that was "
+            + "created after the failover's cut can contain a part of a transaction. Delete such a topic in "
+            + "this cluster before you move the applications back."
+    }
+
     /// Returns the change that records that the source has transactional producers in these topics.
     package func recordTransactions(in topics: [MirroredTopic]) -> ClusterMirrorChange {
         change(
