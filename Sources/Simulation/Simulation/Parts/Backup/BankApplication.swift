@@ -34,7 +34,7 @@ package final class BankApplication: @unchecked Sendable {
     package var firstTeller = 0
     /// If true, some transactions stay open for longer than the search for a cut.
     package var hasLongTransfers = false
-    /// If true, the auditor processes only a few records in most transactions, so it commits offsets inside batches.
+    /// If true, the auditor pauses after each transaction, and commits offsets inside batches.
     package var auditsSlowly = false
     var isStopped = false
     private let cluster: SimulatedCluster
@@ -165,36 +165,53 @@ package final class BankApplication: @unchecked Sendable {
         from consumer: LoopConsumer, to producer: LoopProducer, onFailure: @escaping () -> Void
     ) {
         guard !isStopped else { return consumer.close() }
-        // A slow auditor sometimes processes its whole backlog and then pauses. With transaction version 1, a mirror
-        // finds no cut until the producer pauses (decision 0489).
-        let catchesUp = !auditsSlowly || cluster.randomInt(1...12) == 1
-        consumer.poll(atMost: catchesUp ? 1 << 20 : 4, timeout: .seconds(1)) { [self] result in
-            var records: [ProducerRecord] = []
+        consumer.poll(timeout: .seconds(1)) { [self] result in
+            var entries: [Entry] = []
             var offsets: [TopicPartition: CommittedOffset] = [:]
             do throws(ClientError) {
                 for chunk in try result.get() {
-                    try chunk.forEachRecord {
-                        let text = "\(chunk.partition.partition):\($0.offset.rawValue)"
-                        records.append(
-                            ProducerRecord(
-                                topic: Self.audit, partition: 0, value: SharedBytes(utf8: text)))
-                    }
+                    try chunk.forEachRecord { entries.append((chunk.partition, $0.offset)) }
                     offsets[chunk.partition] = CommittedOffset(chunk.nextOffset)
                 }
             } catch {
                 return onFailure()
             }
-            guard !records.isEmpty else {
-                return audit(from: consumer, to: producer, onFailure: onFailure)
+            let next = { [self] in audit(from: consumer, to: producer, onFailure: onFailure) }
+            // A slow auditor leaves the last entry of each partition to a second transaction.
+            let lastOffsets =
+                auditsSlowly ? Dictionary(entries.map { ($0.partition, $0.offset) }) { $1 } : [:]
+            let isLast = { (entry: Entry) in lastOffsets[entry.partition] == entry.offset }
+            let firstOffsets = offsets.merging(lastOffsets.mapValues { CommittedOffset($0) }) { $1 }
+            commit(
+                entries.filter { !isLast($0) }, firstOffsets, with: producer, onFailure: onFailure
+            ) {
+                [self, entries, offsets] in
+                commit(
+                    entries.filter(isLast), offsets, with: producer, onFailure: onFailure,
+                    then: next)
             }
-            let group = ConsumerGroupMetadata(groupID: Self.auditGroup)
-            producer.sendInTransaction(records, offsets: .sendOffsets(offsets, group)) {
-                [self] error in
-                guard error == nil else { return onFailure() }
-                let next = { [self] in audit(from: consumer, to: producer, onFailure: onFailure) }
-                guard auditsSlowly else { return next() }
-                after(catchesUp ? 400...600 : 30...90, on: producer.loop, next)
-            }
+        }
+    }
+
+    private typealias Entry = (partition: TopicPartition, offset: Offset)
+
+    /// Writes the auditor's output for `entries` and commits `offsets` in one transaction, unless `entries` is empty.
+    private func commit(
+        _ entries: [Entry], _ offsets: [TopicPartition: CommittedOffset],
+        with producer: LoopProducer,
+        onFailure: @escaping () -> Void, then: @escaping () -> Void
+    ) {
+        guard !entries.isEmpty else { return then() }
+        let records = entries.map {
+            let text = "\($0.partition.partition):\($0.offset.rawValue)"
+            return ProducerRecord(topic: Self.audit, partition: 0, value: SharedBytes(utf8: text))
+        }
+        let group = ConsumerGroupMetadata(groupID: Self.auditGroup)
+        producer.sendInTransaction(records, offsets: .sendOffsets(offsets, group)) { [self] error in
+            guard error == nil else { return onFailure() }
+            guard auditsSlowly else { return then() }
+            // With transaction version 1, a mirror finds no cut until the producer makes a long pause (decision 0489).
+            after(cluster.randomInt(1...12) == 1 ? 400...600 : 30...120, on: producer.loop, then)
         }
     }
 }
