@@ -40,6 +40,7 @@ EXTENDED_PACKAGES = librdkafka-dev valgrind default-jdk-headless golang-go \
 	golang-github-shopify-sarama-dev golang-github-confluentinc-confluent-kafka-go-dev \
 	chromium-driver chromium-headless-shell prometheus patchelf
 INSTALL_PACKAGES := Tests/Runner/install-packages
+INSTALL_FROM_CONDA_FORGE := Tests/Runner/install-from-conda-forge
 # The tests prefer the distribution's Python if it is recent enough, because it runs faster than a locally built Python.
 BASE_PYTHON = $(shell /usr/bin/python3 -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null \
 	&& echo /usr/bin/python3 || echo python3)
@@ -130,14 +131,16 @@ java: .venv/java/.installed
 	@rm -r $(@D)/wheel
 	@touch $@
 
+# In a parallel make, these downloads would otherwise occupy all job slots before the build can start.
+seaweedfs opensearch mysql helm: | all-packages
+
 OR_MICROMAMBA := or install micromamba (https://mamba.readthedocs.io) and run 'make deps' again.
 
 # Debian does not package an S3 server. Without one, the tests of the S3 sink are skipped.
 seaweedfs:
 	@if command -v weed >/dev/null || [ -x .build/seaweedfs/bin/weed ]; then :; \
 	elif command -v micromamba >/dev/null; then \
-	  micromamba create --quiet --yes --prefix $(abspath .build)/seaweedfs --override-channels -c conda-forge \
-	    seaweedfs=4.18; \
+	  $(INSTALL_FROM_CONDA_FORGE) $(BUILD)/seaweedfs seaweedfs=4.18; \
 	else \
 	  echo "SeaweedFS was not found, so the tests of the S3 sink will be skipped. To run them, put weed on the PATH" \
 	    "(https://github.com/seaweedfs/seaweedfs/releases), $(OR_MICROMAMBA)" >&2; \
@@ -147,8 +150,7 @@ seaweedfs:
 opensearch:
 	@if [ -x .build/opensearch/bin/opensearch ]; then :; \
 	elif command -v micromamba >/dev/null; then \
-	  micromamba create --quiet --yes --prefix $(abspath .build)/opensearch --override-channels -c conda-forge \
-	    opensearch=2.19.1 openjdk=21; \
+	  $(INSTALL_FROM_CONDA_FORGE) $(BUILD)/opensearch opensearch=2.19.1 openjdk=21; \
 	else \
 	  echo "OpenSearch was not found, so the tests of the Elasticsearch sink will be skipped. To run them, install" \
 	    "micromamba (https://mamba.readthedocs.io) and run 'make deps' again." >&2; \
@@ -158,8 +160,7 @@ opensearch:
 mysql:
 	@if [ -x .build/mysql/bin/mysqld ]; then :; \
 	elif command -v micromamba >/dev/null; then \
-	  micromamba create --quiet --yes --prefix $(abspath .build)/mysql --override-channels -c conda-forge \
-	    mysql-server=8.4 mysql-client=8.4; \
+	  $(INSTALL_FROM_CONDA_FORGE) $(BUILD)/mysql mysql-server=8.4 mysql-client=8.4; \
 	else \
 	  echo "MySQL was not found, so the tests of change data capture from MySQL will be skipped. To run them, install" \
 	    "micromamba (https://mamba.readthedocs.io) and run 'make deps' again." >&2; \
@@ -169,8 +170,7 @@ mysql:
 helm:
 	@if command -v helm >/dev/null || [ -x .build/helm/bin/helm ]; then :; \
 	elif command -v micromamba >/dev/null; then \
-	  micromamba create --quiet --yes --prefix $(abspath .build)/helm --override-channels -c conda-forge \
-	    kubernetes-helm=4.2; \
+	  $(INSTALL_FROM_CONDA_FORGE) $(BUILD)/helm kubernetes-helm=4.2; \
 	else \
 	  echo "Helm was not found, so the tests of the chart will be skipped. To run them, put helm on the PATH" \
 	    "(https://helm.sh/docs/intro/install), $(OR_MICROMAMBA)" >&2; \
@@ -179,8 +179,7 @@ helm:
 # Debian does not package actionlint. Version 1.7.7 is the last one that Debian 12's Go can compile.
 $(ACTIONLINT): | test-packages
 	@if command -v micromamba >/dev/null; then \
-	  micromamba create --quiet --yes --prefix $(abspath $(BUILD))/actionlint --override-channels -c conda-forge \
-	    actionlint=1.7.12; \
+	  $(INSTALL_FROM_CONDA_FORGE) $(BUILD)/actionlint actionlint=1.7.12; \
 	else \
 	  command -v go >/dev/null || $(INSTALL_PACKAGES) golang-go; \
 	  GOBIN=$(abspath $(@D)) go install github.com/rhysd/actionlint/cmd/actionlint@v1.7.7; \
@@ -191,7 +190,7 @@ $(BIOME):
 	@if command -v biome >/dev/null; then \
 	  mkdir -p $(@D) && ln -sf "$$(command -v biome)" $@; \
 	elif command -v micromamba >/dev/null; then \
-	  micromamba create --quiet --yes --prefix $(abspath $(BUILD))/biome --override-channels -c conda-forge biome=2.4.10; \
+	  $(INSTALL_FROM_CONDA_FORGE) $(BUILD)/biome biome=2.4.10; \
 	else \
 	  echo "Biome checks the console's JavaScript, but it was not found. Put biome 2.4 on the PATH (https://biomejs.dev)," \
 	    "or install micromamba (https://mamba.readthedocs.io)." >&2; \
@@ -421,7 +420,7 @@ docker-test: all-packages $(DOCKER_VENV)/.installed ## test the image on a conta
 kubernetes:
 	@if command -v kubelet >/dev/null || [ -x $(BUILD)/kubernetes/bin/kubelet ]; then :; \
 	elif command -v micromamba >/dev/null; then \
-	  micromamba create --quiet --yes --prefix $(abspath $(BUILD))/kubernetes --override-channels -c conda-forge \
+	  $(INSTALL_FROM_CONDA_FORGE) $(BUILD)/kubernetes \
 	    kubernetes-server=1.34 kubernetes-node=1.34 kubernetes-client=1.34 etcd coredns; \
 	else \
 	  echo "Kubernetes was not found. Put its server binaries, etcd and coredns on the PATH, or install micromamba" \
