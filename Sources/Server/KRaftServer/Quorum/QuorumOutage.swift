@@ -44,6 +44,13 @@ struct QuorumOutage {
                 [.discoverControllers, .recoverQuorum]
             )
         }
+        // A quorum recovery makes a node the only voter, so it cannot help a node that is already the only voter.
+        guard voters != [own] else {
+            return (
+                "\(lead) This node is the only voter, and has not yet stored the result of its election.",
+                [.checkSlowDisk]
+            )
+        }
         guard voters.count - silent.count < majority else {
             return (
                 "\(lead) A majority of the voters responds, but no election has completed.",
