@@ -33,6 +33,7 @@ struct CompactedRewindTests {
             try history.takePoint()
             history.number(0...1) == 0 ? history.restartBackup() : history.startChain()
         }
+        if history.seed % 2 == 0 { _ = try history.runCopyPass(hasSettings: false) }
         try history.heal()
         return try history.restore().verdict.losses.map(\.kind)
     }

@@ -65,7 +65,7 @@ final class RandomHistory {
 
     var source = ModelCluster()
     private(set) var steps: [String] = []
-    private let seed: UInt64
+    let seed: UInt64
     private var random: PRNG
     private let time: VirtualTime
     private let store: SimulatedObjectStore
@@ -201,7 +201,9 @@ final class RandomHistory {
     }
 
     /// Returns true if the pass has read or left out every partition.
-    private func runCopyPass() throws -> Bool {
+    ///
+    /// - Parameter hasSettings: False if the backup could not read the configs of the topics before the pass.
+    func runCopyPass(hasSettings: Bool = true) throws -> Bool {
         let (topology, ends) = (source.topology, source.offsets(\.records.count))
         session.gapDelay = .seconds(seed % 3 == 0 ? 20 : 2)
         if !session.matches(topology) { session.adopt(topology, now: now) }
@@ -211,6 +213,9 @@ final class RandomHistory {
             ])
         }
         session.settings.compactedTopics = Set(source.logs.filter { !$1.keys.isEmpty }.keys)
+        if !hasSettings {
+            (session.settings.retention, session.settings.compactedTopics) = ([:], [])
+        }
         session.beginPass()
         session.receive(logStarts: source.offsets(\.start), now: now)
         session.receive(highWatermarks: ends, in: topology, now: now)

@@ -367,6 +367,9 @@ package struct BackupSession {
             state.addToSummary(of: id, read.headers, logStart: tracker.logStartOffset)
             if settings.compactedTopics.contains(partition.topic) {
                 state.keySamples[id, default: KeySample()].add(read.batches)
+            } else if settings.retention[partition.topic] == nil {
+                // The topic's configs have not been read yet, so the topic may still be compacted.
+                state.keySamples[id]?.add(read.batches)
             } else {
                 state.keySamples[id] = nil
             }
