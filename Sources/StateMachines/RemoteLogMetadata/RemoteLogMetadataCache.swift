@@ -64,9 +64,9 @@ public struct RemoteSegmentList: Sendable {
         conditions[segment.id] != nil
     }
 
-    /// Returns true if a leader has found that `segment` has other records than its log. No log continues after such a
-    /// segment.
-    func hasOtherRecords(_ segment: RemoteSegmentMetadata) -> Bool {
+    /// Returns true if a leader has found that `segment` has other records than its log. A replica never restarts its
+    /// log at the end of such a segment.
+    public func hasOtherRecords(_ segment: RemoteSegmentMetadata) -> Bool {
         conditions[segment.id] == .otherRecords
     }
 
@@ -182,6 +182,8 @@ public struct RemoteSegmentList: Sendable {
         guard let (id, condition) = SegmentCondition.decode(bytes),
             (index(of: id) == nil) == (condition == .foreign)
         else { return false }
+        // A later verification may have no local records to compare, so it cannot disprove this condition.
+        guard conditions[id] != .otherRecords else { return true }
         conditions[id] = condition == .intact ? nil : condition
         return true
     }

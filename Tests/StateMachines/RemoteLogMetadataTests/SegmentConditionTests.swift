@@ -52,7 +52,10 @@ struct SegmentConditionTests {
     {
         let other = bucket.add(0..<20)
         #expect(bucket.log(local: 0..<15).leaderStart(in: LeaderEpoch(0))?.id == other)
-        try bucket.record(.otherRecords, of: other)
+        for condition in [SegmentCondition.otherRecords, .missingObject, .intact] {
+            try bucket.record(condition, of: other)
+            #expect(bucket.list.condition(of: other) == .otherRecords)
+        }
         let log = bucket.log(local: 0..<15)
         #expect(log.leaderStart(in: LeaderEpoch(0)) == nil && log.uploadedEnd == .zero)
         bucket.add(0..<25)

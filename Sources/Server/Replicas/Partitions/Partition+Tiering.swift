@@ -160,8 +160,8 @@ extension Partition {
         guard follower != nil || isWaitingToLead, !areAppendsBlocked, !isTruncationPending,
             offset > log.logEndOffset
         else { return }
-        // A follower restarts only after a leader has compared these records with the bucket, and has deleted them. An
-        // elected replica has no such proof, so it keeps its records (decision 0483).
+        // A follower restarts because its leader no longer has these offsets locally. An elected replica has no proof
+        // that the bucket has its records, so it sets the records aside (decision 0483).
         let removal = Removal(
             reason: .logReset,
             impact: isWaitingToLead ? .possiblyCommitted : impact(ofRestartingAt: offset),

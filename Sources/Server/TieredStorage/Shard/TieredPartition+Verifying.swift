@@ -100,6 +100,7 @@ extension TieredPartition {
         }
         guard isLoaded, verifyingSuspects.mayStart(at: context.loop.now) else { return }
         var suspects = role == .leader ? remote.damagedSegments() : []
+        suspects.removeAll(where: remote.list.hasOtherRecords)
         if let segment = unreadableSegment, !remote.list.isDamaged(segment) {
             suspects.insert(segment, at: 0)
         }
