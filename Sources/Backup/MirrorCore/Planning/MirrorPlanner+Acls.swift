@@ -173,6 +173,8 @@ private struct AclScopes {
     static let anyPrincipal: Identifier = "User:*"
 
     private var topics: [Identifier: AclScope] = [:]
+    /// The names of the topics of each scope in ascending order, so that a pattern needs only a binary search.
+    private var sortedNames: [(scope: AclScope, names: [String])] = []
     private var principals: [Identifier: AclScope] = [:]
 
     init(of mirror: ClusterMirror, in image: MetadataImage, includesUnmirrored: Bool = false) {
@@ -186,6 +188,10 @@ private struct AclScopes {
         for topic in mirror.topics {
             topics[topic.name] = topic.state.phase.isDetached ? .failedOver : .mirrored
         }
+        for scope in [AclScope.mirrored, .failedOver, .unmirrored] {
+            let names = topics.compactMap { $0.value == scope ? $0.key.text : nil }
+            if !names.isEmpty { sortedNames.append((scope, names.sorted())) }
+        }
         var found: [Identifier: AclScope] = [:]
         image.forEachAcl { _, rule in
             guard rule.kind == .topic else { return }
@@ -196,11 +202,17 @@ private struct AclScopes {
 
     func scope(of acl: ClusterMirrorChange.Acl) -> AclScope {
         guard acl.resourceType == AclResourceType.topic.rawValue else {
-            if acl.principal == Self.anyPrincipal { return AclScope(topics.values) }
+            if acl.principal == Self.anyPrincipal { return AclScope(sortedNames.map(\.scope)) }
             return AclScope([acl.principal, Self.anyPrincipal].compactMap { principals[$0] })
         }
         guard acl.isPattern else { return topics[acl.resourceName] ?? [] }
-        return AclScope(topics.filter { acl.matches($0.key) }.values)
+        // If a prefix matches any name, it matches the first name that does not sort before the prefix.
+        let prefix = acl.patternType == PatternType.prefixed.rawValue ? acl.resourceName.text : ""
+        let matching = sortedNames.filter { _, names in
+            let index = names.firstIndexAfter { $0 >= prefix }
+            return index < names.count && names[index].hasPrefix(prefix)
+        }
+        return AclScope(matching.map(\.scope))
     }
 }
 

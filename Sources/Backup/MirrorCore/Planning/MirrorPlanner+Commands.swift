@@ -330,7 +330,7 @@ extension MirrorPlanner {
             .map(\.0)
     }
 
-    /// Returns true if the mirror has stored a cut since a topic has left the cuts, or since its first copy has begun.
+    /// Returns true if the mirror has a cut, and its newest cut does not include the topic.
     private func isOmittedFromNewestCut(_ state: MirroredTopicState) -> Bool {
         guard let newest = mirror.cutTime else { return false }
         // The times of two cuts can come from different clocks, so a later cut can have an earlier time.

@@ -46,7 +46,7 @@ extension MirrorPlanner {
             let overrides = image.dictionary(of: ConfigResource(.topic, name))
             let policy = TopicConfiguration.resolve(
                 "cleanup.policy", overrides: overrides, broker: broker)
-            return policy?.value?.split(separator: ",").contains("compact") == true
+            return SettingKind.entries(policy?.value ?? "").contains("compact")
         }
     }
 
