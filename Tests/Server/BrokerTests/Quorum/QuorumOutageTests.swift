@@ -1,6 +1,7 @@
 import Health
 import Model
 import Ports
+import TestSupport
 import Testing
 
 @testable import KRaftServer
