@@ -14,8 +14,8 @@ internal import Telemetry
 final class SegmentRepair {
     enum Outcome {
         case repaired
-        /// - Parameter mismatch: The reason why the repair has rejected the last replica's batches, or nil if the repair
-        ///   has failed for another reason.
+        /// - Parameter mismatch: The reason why the repair has rejected the last replica's batches, or nil if the
+        ///   repair has failed for another reason.
         case failed(String, mismatch: Mismatch?)
         /// The log was closed or truncated.
         case closed
