@@ -4,7 +4,8 @@ usage: cluster_mirror.py [SECONDS [WARM_UP_SECONDS [Kafka|Martlet]]]
 
 Both copy a steady load from the same source, one after the other, into a Martlet cluster. The source is the Kafka
 distribution in KAFKA_HOME, unless the last argument is Martlet. The CPU time includes both clusters and MirrorMaker's
-worker, and therefore also the source's work for the producer. It excludes the proxy that delays the link.
+worker, and therefore also the source's work for the producer. It excludes the proxy that delays the link,
+and the JIT compilers, whose work ends in a long-running JVM.
 """
 
 import asyncio
@@ -59,6 +60,10 @@ class DelayingProxy(TCPProxy):
         await delivery
 
 
+def cpu_without_compiler(process):
+    return usage.cpu(process.pid) - usage.compiler_cpu(process.pid)
+
+
 class Benchmark:
     def __init__(self, source, destination, directory):
         self.source, self.destination, self.directory = source, destination, directory
@@ -88,11 +93,11 @@ class Benchmark:
 
         wait(f"the topic {copy}", lambda: sum(name == copy for name, _ in self.destination.partitions()) == PARTITIONS)
         end = self.copied(copy) + RATE * seconds
-        before = [usage.cpu(process.pid) for process in processes]
+        before = [cpu_without_compiler(process) for process in processes]
         assert self.load(topic, seconds).wait() == 0, "the load failed"
         wait(f"the records of {copy}", lambda: self.copied(copy) >= end)
         gigabytes = RATE * seconds * RECORD_BYTES / 1e9
-        return [(usage.cpu(process.pid) - start) / gigabytes for process, start in zip(processes, before)]
+        return [(cpu_without_compiler(process) - start) / gigabytes for process, start in zip(processes, before)]
 
     def measure_mirror(self, seconds, warm_up):
         """Returns the CPU seconds per GB, and samples of the cut's age in seconds."""
@@ -141,7 +146,7 @@ class Benchmark:
                 worker.kill()
 
 
-def measure(table, seconds=60, warm_up=60, source_implementation=KAFKA):
+def measure(table, seconds=40, warm_up=100, source_implementation=KAFKA):
     source = DefaultSettingsCluster(source_implementation, 1)
     node = source.nodes[1]
     node.jvm_options = JVM_OPTIONS

@@ -7,7 +7,6 @@ compiler's CPU time never counts against Kafka Streams. Without KAFKA_HOME, only
 """
 
 import contextlib
-import glob
 import os
 import random
 import signal
@@ -23,7 +22,7 @@ sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "
 import distribution  # noqa: E402
 from support.cluster import Cluster  # noqa: E402
 from support.streams.streams_application import SINGLE_NODE, Instance  # noqa: E402
-from usage import cpu, reset_peak, status  # noqa: E402
+from usage import compiler_cpu, cpu, reset_peak, status  # noqa: E402
 
 PARTITIONS = 4
 WARM_UP_ROUNDS_MIN, WARM_UP_ROUNDS_MAX = 6, 12
@@ -92,18 +91,6 @@ def write(cluster, records):
             producer.flush(TIMEOUT)
     if producer.flush(TIMEOUT) or errors:
         raise AssertionError(f"Writing the input failed: {errors[:1]}")
-
-
-def compiler_cpu(pid):
-    """Returns the CPU seconds of the JIT compiler threads of a stopped process. Only a JVM has such threads."""
-    nanoseconds = 0
-    for thread in glob.glob(f"/proc/{pid}/task/*"):
-        # A thread can end before the process has stopped.
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            with open(f"{thread}/comm") as name, open(f"{thread}/schedstat") as statistics:
-                if "CompilerThre" in name.read():
-                    nanoseconds += int(statistics.read().split()[0])
-    return nanoseconds / 1e9
 
 
 @dataclass(frozen=True)

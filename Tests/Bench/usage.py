@@ -1,6 +1,7 @@
 """Reads the resource usage of processes: CPU time, memory, system calls and allocations."""
 
 import contextlib
+import glob
 import mmap
 import os
 import shutil
@@ -13,6 +14,18 @@ import time
 def cpu(pid):
     """Returns the user and kernel CPU time of a process in seconds, with nanosecond resolution."""
     return time.clock_gettime(~pid << 3 | 2)
+
+
+def compiler_cpu(pid):
+    """Returns the CPU seconds of the JIT compiler threads of a process. Only a JVM has such threads."""
+    nanoseconds = 0
+    for thread in glob.glob(f"/proc/{pid}/task/*"):
+        # A thread can end after the listing.
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            with open(f"{thread}/comm") as name, open(f"{thread}/schedstat") as statistics:
+                if "CompilerThre" in name.read():
+                    nanoseconds += int(statistics.read().split()[0])
+    return nanoseconds / 1e9
 
 
 def machine_times():
