@@ -358,7 +358,8 @@ final class MirrorCommand {
                 if let problem = found.error?.description ?? found.value?.problem {
                     return reject(Self.uncheckedSource(problem))
                 }
-                // A source topic that is still read-only has only transaction markers after the last cut.
+                // If the source topic is still read-only, only transaction markers can have been appended after the
+                // last cut.
                 let writable = topics.filter { found.value?.configs[$0.name]?.isFenced != true }
                 writable.isEmpty ? finish() : compareEnds(of: writable, with: client, in: topology)
             }

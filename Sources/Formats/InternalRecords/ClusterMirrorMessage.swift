@@ -113,7 +113,8 @@ extension MirroredTopicState.PartitionCut {
 }
 
 extension ClusterMirrorChange.Acl {
-    /// The ACL, or nil if this version of Martlet does not know one of its codes.
+    /// This ACL as an `AclBinding`, or nil if this version of Martlet does not know its resource type, pattern type,
+    /// operation or permission type.
     public var binding: AclBinding? {
         AclBinding(
             kind: resourceType, name: resourceName, pattern: patternType, principal: principal,

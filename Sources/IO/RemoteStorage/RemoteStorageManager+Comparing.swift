@@ -61,7 +61,8 @@ extension RemoteStorageManager {
                         isOtherIndexed: isFirstIndexed || isSecondIndexed, offset: offset))
             }
         }
-        // The indexed segments come first, because a segment that they reject cannot reject any other segment.
+        // The comparisons with indexed segments run first. A segment that conflicts with an indexed segment is foreign,
+        // and must not cause the rejection of another unindexed segment.
         let ordered = overlaps.filter(\.isOtherIndexed) + overlaps.filter { !$0.isOtherIndexed }
         compare(ordered[...], foreign: [], after: [], completion: completion)
     }

@@ -38,7 +38,8 @@ package final class PartitionGauges {
     private var round = 0
     /// The number of refreshes that an elected replica may take to compare its log with the remote segments.
     private static let remoteCheckRoundsMax = 30
-    /// For each partition without a usable log, the number of consecutive gauge refreshes that found no usable log.
+    /// For each partition whose log is currently unusable, the number of consecutive refreshes of the gauges during
+    /// which that log has been unusable.
     private var unusableRounds: [PartitionKey: Int] = [:]
 
     package init(registry: Metrics) {

@@ -218,8 +218,8 @@ public final class InvariantChecker {
         partitions.partitionStates[key]?.onUncleanElection = body
     }
 
-    /// Returns true if the partition has had an unclean election. The controller holds such an election without a
-    /// request if the last known leader returns and no replica is eligible.
+    /// Returns true if the partition has had an unclean leader election. The controller also performs an unclean
+    /// election without an operator's request, if the ISR and the ELR are empty and the last known leader returns.
     package func hadUncleanElection(in topicPartition: TopicPartition) -> Bool {
         let state = metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0] }
         return state?.hadUncleanElection == true

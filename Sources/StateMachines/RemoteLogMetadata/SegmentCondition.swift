@@ -14,8 +14,9 @@ public enum SegmentCondition: Int8, Sendable {
     /// epochs (decision 0482).
     case otherRecords
 
-    /// The segment ID of the events that record a condition. No segment has this ID, so Apache Kafka ignores the
-    /// events. The custom metadata of such an event contains the ID of the affected segment, and the condition.
+    /// The reserved segment ID of the remote log metadata events that record a segment's condition, such as a missing
+    /// object. No real segment has this ID, so Apache Kafka ignores these events. The custom metadata of each event
+    /// contains the ID and the condition of the affected segment.
     static let eventID = UUID(high: .max, low: .max - 1)
     private static let encodedSize = 17
 

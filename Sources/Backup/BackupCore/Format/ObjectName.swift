@@ -41,8 +41,9 @@ package struct ObjectName: Hashable, Sendable, CustomStringConvertible {
 /// point of a chain, such as `backup-end-000001-000000000042`. The end pointer reveals that the last objects of the
 /// chain have been removed (decision 0485).
 extension ObjectName {
-    /// The prefix of the keys of all end pointers. The prefix sorts before `keyPrefix`, so a copy of a location that is
-    /// made in key order has the end pointers even if that copy is interrupted.
+    /// The key prefix of all end pointers. This prefix sorts before `keyPrefix`, so a tool that copies the bucket in
+    /// key order copies the end pointers first. If that tool is interrupted, the end pointers reveal the missing
+    /// objects.
     package static let endPointerPrefix = "backup-end-"
 
     /// Parses the key of an end pointer. Returns nil for any other key.
@@ -57,7 +58,7 @@ extension ObjectName {
         "\(Self.endPointerPrefix)\(Self.padded(chain, Self.chainWidth))-"
     }
 
-    /// The key of the end pointer that names this object.
+    /// The key of the end pointer object that marks this object as the newest restore point of its chain.
     package var endPointerKey: String {
         endPointerPrefixOfChain + Self.padded(sequence, Self.sequenceWidth)
     }

@@ -318,8 +318,8 @@ extension MirrorPlanner {
         return "The topic had not caught up with the source, so its copied records are set aside."
     }
 
-    /// Returns the topics among `topics` that the mirror's newest cut omits, or whose cut is older than the cut of
-    /// another topic among `topics`.
+    /// Returns the given topics that would fail over to an outdated cut. A topic's cut is outdated if the mirror's
+    /// newest cut omits the topic, or if another of the given topics has a newer cut.
     private func topicsWithOlderCuts(among topics: [MirroredTopic]) -> [MirroredTopic] {
         let mirrored = topics.filter { !$0.state.phase.isDetached }
         let times = mirrored.map(\.state).map {

@@ -3,8 +3,8 @@ public enum SetAsideImpact: String, Hashable, Sendable, CaseIterable {
     /// The records' files were missing at startup, and the replica became the leader without them. The entry has no
     /// records, and exists only to report the loss.
     case lost
-    /// There is evidence that records were committed, or an unclean election may have discarded committed records. The
-    /// partition may no longer have them.
+    /// There is evidence that the records were committed, or an unclean election may have discarded committed records.
+    /// The partition may no longer have these records.
     case committed
     /// The node cannot prove that the records were uncommitted. This is normal after a leader crashes while it has
     /// unacknowledged writes.

@@ -42,7 +42,7 @@ public struct LocalCopy: Sendable {
                 files.removeFirst()
                 continue
             }
-            // Recovery can replace corrupt records with abort markers, so a local marker is no difference either.
+            // Recovery can replace corrupt records with abort markers, so the comparison ignores local control batches.
             if local.hasSameRecords(as: remote) == false, !local.isControl,
                 offsets.overlaps(local.baseOffset..<local.nextOffset),
                 try files[index].scanner.batch(local).isCRCValid()

@@ -143,7 +143,8 @@ extension PartitionLog {
             }
     }
 
-    /// The end offset of the last batch that was copied from another log and that follows or contains an offset gap.
+    /// The end offset of the last batch that this replica has copied from another log together with an offset gap. The
+    /// gap lies either directly before that batch or inside that batch.
     public var copiedGapEnd: Offset { local.manifest.head.gapEnd }
 
     /// True if the log has an offset gap, or has batches that this broker has not verified.

@@ -42,7 +42,8 @@ final class FetchDownloads {
 
     var misses: [Miss] = []
     var readAheads: [ReadAhead] = []
-    /// True if a read has returned records, or will be repeated after a download or a delay.
+    /// True if at least one remote read of this fetch has returned records, or will be retried after a download or a
+    /// delay.
     var isProgressing = false
     /// The largest byte count of `FinishedReads` among the topics of the fetch.
     var finishedBytes = 0

@@ -93,7 +93,8 @@ final class SegmentScreening {
         else { return then(nil) }
         compareWithLog(segment, at: offset, orFail: then) { [self] isSame in
             guard isSame == false else { return then(nil) }
-            // The successors come first, so that an interrupted attempt finds the difference again.
+            // The later segments are recorded before `segment`. If the append is interrupted, `segment` is still
+            // unmarked, so the next attempt finds the difference again.
             let changes =
                 (later.filter { $0.endOffset > offset && $0.id != segment.id } + [segment]).map {
                     SegmentCondition.otherRecords.change(of: $0.id)
