@@ -4,12 +4,9 @@ public struct MidLogCorruption: Hashable, Sendable {
     public let path: String
     /// The byte position in the corrupt segment file at which the valid batches end.
     public let position: Int
-    /// The number of segments that follow the corrupt segment.
-    public let newerSegments: Int
 
-    package init(path: String, position: Int, newerSegments: Int) {
+    package init(path: String, position: Int) {
         self.path = path
         self.position = position
-        self.newerSegments = newerSegments
     }
 }

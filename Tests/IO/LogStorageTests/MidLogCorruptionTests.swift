@@ -35,8 +35,7 @@ struct MidLogCorruptionTests {
         }
     }
 
-    /// The test corrupts each byte of a batch in turn, including fields that the CRC does not cover. Recovery detects a
-    /// leader epoch that is too high when it reads the next batch.
+    /// The test corrupts each byte of a batch in turn, including fields that the CRC does not cover.
     @Test(arguments: [false, true])
     func `an unreplicated log fails to open if it is corrupt in the middle`(isRolled: Bool)
         throws
@@ -50,8 +49,7 @@ struct MidLogCorruptionTests {
             test.system.write(bytes, to: log)
             let found = try #require(midLogCorruption(in: test), "byte \(place)")
             #expect(found.path == log)
-            #expect([size * 2, size * 3].contains(found.position), "byte \(place)")
-            #expect(found.newerSegments == (isRolled ? 1 : 0))
+            #expect(found.position == size * 2, "byte \(place)")
             #expect(test.system.contents(log) == bytes, "the file must not be truncated")
         }
     }

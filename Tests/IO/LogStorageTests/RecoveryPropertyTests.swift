@@ -152,6 +152,32 @@ struct RecoveryPropertyTests {
         #expect(try history.log.health.isWhole && history.test.readAll() == batches)
     }
 
+    /// The seeds above 100 have the damage next to an offset gap or at the end of a sealed segment.
+    @Test(
+        arguments: [Damage.flippedBit, .flippedBaseOffset, .flippedLeaderEpoch],
+        Array(0..<30) + [168, 473, 481, 983, 992])
+    func `a flipped bit in a batch that no manifest describes never removes the later batches`(
+        damage: Damage, seed: Int
+    ) throws {
+        var history = try syncedHistory(seed: seed, hasOtherReplicas: seed % 2 == 0)
+        let candidates = try history.test.readAll()
+        for _ in 0..<2 { try history.appendAsLeader() }
+        try history.log.complete(history.log.prepareFlush())
+        let later = try history.test.readAll().suffix(2)
+        try inflict(damage, on: &history, candidates) { $0.system.crash(keepEverything: true) }
+        try history.test.removeManifest()
+        var checkpoints = history.test.saved
+        checkpoints.expectsManifest = seed % 3 > 0
+        try history.open(checkpoints)
+        let log = history.log
+        try #require(log.logEndOffset == later.last?.nextOffset)
+        for batch in later {
+            let slice = try log.read(
+                from: batch.baseOffset, upTo: log.logEndOffset, maxBytes: 1, minOneBatch: true)
+            #expect(try RecordBatchView(slice.load()).header == batch)
+        }
+    }
+
     @Test(arguments: 0..<45, [false, true])
     func `a damaged transaction index never changes which transactions are aborted`(
         seed: Int, losesManifest: Bool

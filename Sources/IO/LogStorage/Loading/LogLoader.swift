@@ -153,12 +153,10 @@ struct LogLoader {
         log.recoveryReport.wasRecovered = true
         var scanner = try LogScanner(
             segment, task, fileSize: try segment.resume(at: start),
-            indexInterval: log.configuration.indexIntervalBytes)
-        if log.configuration.adoptsRemoteSegments, task.claims.span(at: 0)?.epoch == nil,
-            let epoch = try readEpochCheckpoint()?.epoch(at: segment.baseOffset)
-        {
-            try scanner.expectFirstEpoch(epoch)
-        }
+            indexInterval: log.configuration.indexIntervalBytes,
+            checkpointedEpoch: { offset throws(LogError) in
+                try readEpochCheckpoint()?.epoch(at: offset)
+            })
         result.scannedFrom = segment.nextOffset
         result.scan = try scanner.run()
         result.corrections = scanner.corrections
@@ -241,12 +239,11 @@ struct LogLoader {
         switch rejection {
         case nil: return
         case .missingRecords(let offsets): throw .missingRecords(offsets)
-        case .corruption(let point, let laterSegments):
+        case .corruption(let point):
             let name = SegmentFileName(point.segment, .log).description
             throw .midLogCorruption(
                 MidLogCorruption(
-                    path: PathName.join(log.directory, name), position: point.position,
-                    newerSegments: laterSegments))
+                    path: PathName.join(log.directory, name), position: point.position))
         }
     }
 

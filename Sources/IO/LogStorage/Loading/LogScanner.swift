@@ -8,13 +8,17 @@ internal import Records
 struct LogScanner {
     private typealias Field = RecordBatchHeader.FieldOffset
     private static let sectorBytes = 512
+    /// The indexes store offsets as 32-bit distances from the segment's base offset.
+    private static let offsetsPerSegmentMax = Int64(Int32.max) + 1
 
     private let segment: Segment
     private let task: SegmentExamination
     private let search: BatchSearch
     private let indexInterval: Int
-    /// The leader epoch of the preceding batch, if it is known.
-    private var epoch = LeaderEpoch.none
+    /// Returns the leader epoch that the leader epoch checkpoint has for an offset.
+    private let checkpointedEpoch: (Offset) throws(LogError) -> LeaderEpoch?
+    /// The leader epoch of the last valid batch that the scanner has read.
+    private var epoch: LeaderEpoch?
 
     /// The header corrections that follow from the CRC or from the manifest, and the offsets of their batches.
     private(set) var corrections: [(patch: BatchHeaderRepair.Patch, offset: Offset)] = []
@@ -22,9 +26,11 @@ struct LogScanner {
     private(set) var firstFault: String?
 
     /// Creates a scanner that starts where `Segment.resume` has positioned the segment.
-    init(_ segment: Segment, _ task: SegmentExamination, fileSize: Int, indexInterval: Int)
-        throws(LogError)
-    {
+    init(
+        _ segment: Segment, _ task: SegmentExamination, fileSize: Int, indexInterval: Int,
+        checkpointedEpoch: @escaping (Offset) throws(LogError) -> LeaderEpoch?
+    ) throws(LogError) {
+        self.checkpointedEpoch = checkpointedEpoch
         self.segment = segment
         self.task = task
         self.indexInterval = indexInterval
@@ -33,18 +39,6 @@ struct LogScanner {
 
     /// The point at which the scan continues.
     private var point: LogPoint { segment.end }
-
-    /// Expects `checkpointed` as the leader epoch of the segment's first batch, if the second batch has that epoch too.
-    ///
-    /// The first batch has no predecessor that would reveal a lowered epoch. Such an epoch would replace the epochs of
-    /// all earlier segments, and a tiered log would then no longer recognize its remote segments.
-    mutating func expectFirstEpoch(_ checkpointed: LeaderEpoch) throws(LogError) {
-        guard point.position == 0, let first = try search.validHeader(at: 0),
-            first.partitionLeaderEpoch < checkpointed,
-            try search.validHeader(at: first.sizeInBytes)?.partitionLeaderEpoch == checkpointed
-        else { return }
-        epoch = checkpointed
-    }
 
     mutating func run() throws(LogError) -> SegmentScan {
         segment.spans = task.claims
@@ -99,16 +93,51 @@ struct LogScanner {
             }
             if claim.epoch != nil { return true }
         }
-        guard header.partitionLeaderEpoch >= epoch else { return false }
+        guard try assessEpoch(of: header) == .plausible else { return false }
         guard header.baseOffset > point.offset else { return true }
+        guard claim != nil || header.nextOffset <= task.gapEnd else { return false }
         // A base offset that corruption has raised looks like a valid gap, but the batch then overlaps its successor.
+        // If the successor would overlap this batch even without the gap, the successor is the corrupt batch.
         let following = try search.validHeader(at: point.position + header.sizeInBytes)
-        return (claim != nil || header.nextOffset <= task.gapEnd)
-            && header.nextOffset <= following?.baseOffset ?? header.nextOffset
+        let overlapped = consecutiveEnd(of: header)..<header.nextOffset
+        return !overlapped.contains(following?.baseOffset ?? header.nextOffset)
+    }
+
+    /// Returns the offset at which the batch at the current position would end if no offset gap preceded the batch.
+    private func consecutiveEnd(of header: RecordBatchHeader) -> Offset {
+        point.offset + Int64(header.lastOffsetDelta) + 1
+    }
+
+    /// Assesses the leader epoch of the batch at the current position, whose CRC is valid.
+    private func assessEpoch(of header: RecordBatchHeader) throws(LogError)
+        -> EpochNeighbors.Verdict
+    {
+        let stored = header.partitionLeaderEpoch
+        guard stored != epoch else { return .plausible }
+        var following: [LeaderEpoch] = []
+        var position = point.position + header.sizeInBytes
+        while following.count < 2, let next = try search.validHeader(at: position),
+            isWithinSegment(next.nextOffset)
+        {
+            following.append(next.partitionLeaderEpoch)
+            position += next.sizeInBytes
+        }
+        // The checkpoint matters only if the next batch has another epoch.
+        let isDisputed = following.first.map { $0 != stored } ?? false
+        let checkpointed = isDisputed ? try checkpointedEpoch(point.offset) : nil
+        return EpochNeighbors(previous: epoch, following: following, checkpointed: checkpointed)
+            .verdict(on: stored)
     }
 
     private func isWithinSegment(_ end: Offset) -> Bool {
-        end <= task.nextSegment ?? end && end - segment.baseOffset <= Int64(Int32.max) + 1
+        end <= task.nextSegment ?? end && end - segment.baseOffset <= Self.offsetsPerSegmentMax
+    }
+
+    /// The highest offset at which the last batch of a sealed segment can end, or nil for the last segment.
+    private var sealedEnd: Offset? {
+        task.nextSegment.map {
+            segment.baseOffset + min($0 - segment.baseOffset, Self.offsetsPerSegmentMax)
+        }
     }
 
     private func startsWrongSpan(_ claim: LocatedSpan) throws(LogError) -> Bool {
@@ -160,15 +189,15 @@ struct LogScanner {
     ) throws(LogError) -> Fault {
         let end = point.position + header.sizeInBytes
         let following = try search.validHeader(at: end)
-        let consecutiveEnd = point.offset + Int64(header.lastOffsetDelta) + 1
-        let followingOffset = following?.baseOffset ?? (end == search.end ? task.nextSegment : nil)
+        let consecutiveEnd = consecutiveEnd(of: header)
+        let followingOffset = following?.baseOffset ?? (end == search.end ? sealedEnd : nil)
         var knownEpoch = claim?.epoch
-        if knownEpoch == nil, header.partitionLeaderEpoch < epoch {
-            // Several batches with a lower epoch are stale data from a truncation that a power failure has undone.
-            guard following?.partitionLeaderEpoch == epoch else {
-                return damage(upToEndOf: claim) ?? .remainder(.corrupt)
+        if knownEpoch == nil {
+            switch try assessEpoch(of: header) {
+            case .plausible: break
+            case .corrupt(let original): knownEpoch = original
+            case .stale: return damage(upToEndOf: claim) ?? .remainder(.corrupt)
             }
-            knownEpoch = epoch
         }
         let hasNoGap = claim?.epoch != nil || claim == nil && task.gapEnd == .zero
         if hasNoGap || followingOffset == consecutiveEnd,
@@ -203,25 +232,36 @@ struct LogScanner {
         let claimed = BatchSearch(
             file: search.file, end: min(search.end, claim?.end.position ?? .max))
         let found = try claimed.nextBatch(
-            after: point.position, expected: point.offset, minEpoch: epoch)
+            after: point.position, expected: point.offset, minEpoch: epoch ?? .none)
         let isTorn = try isTornWrite(repair, upTo: found?.position ?? search.end) && patch == nil
         if isTorn, claim == nil, point.offset >= task.durableEnd { return .remainder(.tornWrite) }
         if let found, let fault = damage(upTo: found.position, found.header.baseOffset, claim) {
             return fault
         }
         if let fault = damage(upToEndOf: claim) { return fault }
-        // A corrupt batch that fills the rest of the file ends at the next segment, or at the offset in its header.
-        if claim == nil, let header = try search.header(at: point.position),
-            point.position + header.sizeInBytes == search.end
+        if claim == nil, let end = try endOfLastBatch(repair, patch),
+            let fault = damage(upTo: search.end, end, nil)
         {
-            let counted = point.offset + Int64(max(header.recordCount, 0))
-            let isKnown = try repair.hasFlippedRecordBit() || header.nextOffset == counted
-            let end = task.nextSegment ?? (isKnown ? header.nextOffset : task.durableEnd)
-            let isPlausible =
-                isKnown || task.nextSegment != nil || end == counted || end == header.nextOffset
-            if isPlausible, let fault = damage(upTo: search.end, end, nil) { return fault }
+            return fault
         }
         return .remainder(isTorn ? .tornWrite : .corrupt)
+    }
+
+    /// Returns the offset at which the corrupt batch at the current position ends: at the next segment, or at the offset
+    /// in its header. Returns nil if the batch does not fill the rest of the file, or if that offset is unknown.
+    private func endOfLastBatch(_ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?)
+        throws(LogError) -> Offset?
+    {
+        if let sealedEnd, patch?.batch.upperBound == search.end { return sealedEnd }
+        guard let header = try search.header(at: point.position),
+            point.position + header.sizeInBytes == search.end
+        else { return nil }
+        if let sealedEnd { return sealedEnd }
+        let counted = point.offset + Int64(max(header.recordCount, 0))
+        if try repair.hasFlippedRecordBit() || header.nextOffset == counted {
+            return header.nextOffset
+        }
+        return [counted, header.nextOffset].contains(task.durableEnd) ? task.durableEnd : nil
     }
 
     private mutating func correct(_ patch: BatchHeaderRepair.Patch) {

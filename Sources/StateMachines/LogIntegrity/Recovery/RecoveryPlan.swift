@@ -35,7 +35,7 @@ public enum RecoveryRejection: Hashable, Sendable {
     /// No file has the records at these offsets.
     case missingRecords(Range<Offset>)
     /// The valid batches end at this point, and further bytes or segments follow.
-    case corruption(at: LogPoint, laterSegments: Int)
+    case corruption(at: LogPoint)
 }
 
 /// One decision of the `RecoveryPlanner`. Tests count these values to find the decisions that they never reach.

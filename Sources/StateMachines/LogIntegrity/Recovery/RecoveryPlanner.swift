@@ -160,7 +160,7 @@ public struct RecoveryPlanner: Sendable {
         guard let last, later > 0 || last.fileSize ?? 0 > end.position else {
             return .missingRecords(end.offset..<max(loss.provenEnd, end.offset.next))
         }
-        return .corruption(at: end, laterSegments: later)
+        return .corruption(at: end)
     }
 
     /// Returns the reasons why a log without visible damage must not be preferred to the other replicas.
