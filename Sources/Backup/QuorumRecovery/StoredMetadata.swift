@@ -27,6 +27,8 @@ package struct StoredMetadata {
     package private(set) var voters: [VotersRecord.Voter]?
     /// The size in bytes of an incomplete write at the end of the log, which is ignored.
     package private(set) var tornBytes: Int64 = 0
+    /// The reason why the log cannot be read to its end, or nil if the log is intact. The copy ends before the damage.
+    package private(set) var damage: String?
     private var loader = MetadataBatchLoader()
 
     /// The metadata, without the records of an unfinished metadata transaction.
@@ -34,7 +36,7 @@ package struct StoredMetadata {
 
     /// Reads the metadata in a log directory without changing any file.
     ///
-    /// - Throws: A failure if a file is unreadable or corrupt, or if records are missing.
+    /// - Throws: A failure if a file is unreadable, or if the snapshot or `quorum-state` is corrupt.
     package init(in logDirectory: String, on fileSystem: any FileSystem) throws(QuorumRecoveryError)
     {
         let store = SnapshotStore(in: logDirectory, on: fileSystem)
@@ -43,10 +45,16 @@ package struct StoredMetadata {
             if let id = try store.list().last { try replaySnapshot(id, in: store) }
             if fileSystem.exists(store.directory) { try replayLog(in: store.directory, fileSystem) }
         } catch {
-            throw QuorumRecoveryError(
-                "The metadata in \(store.directory) is corrupt or unreadable: \(error). Nothing was "
-                    + "changed. Recover from another controller or from a broker.")
+            throw Self.unusable(store.directory, because: "\(error)")
         }
+    }
+
+    private static func unusable(_ directory: String, because cause: String, remedy: String = "")
+        -> QuorumRecoveryError
+    {
+        QuorumRecoveryError(
+            "The metadata in \(directory) is corrupt or unreadable: \(cause). Nothing was changed. Recover from "
+                + "another controller or from a broker.\(remedy)")
     }
 
     private struct Corruption: Error, CustomStringConvertible {
@@ -105,19 +113,23 @@ package struct StoredMetadata {
             } else if !isSuperseded {
                 do { try append(batch) } catch { failure = error }
             }
-            return failure == nil
+            return failure == nil && damage == nil
         }
         if let failure { throw failure }
-        try checkTail(of: directory, validBytes: validBytes, endingAt: logEnd, fileSystem)
+        guard damage == nil,
+            try !hasValidTail(in: directory, after: validBytes, endingAt: logEnd, fileSystem)
+        else { return }
+        (damage, tornBytes) = (
+            "the log cannot be read beyond offset \(position.offset.rawValue)", 0
+        )
     }
 
     private mutating func append(_ batch: RecordBatchView) throws {
         // The checksum covers neither the base offset nor the epoch.
         guard batch.baseOffset == position.offset, batch.partitionLeaderEpoch >= position.epoch
         else {
-            throw Corruption(
-                description: "the batch at offset \(position.offset.rawValue) is missing or corrupt"
-            )
+            damage = "the batch at offset \(position.offset.rawValue) is missing or corrupt"
+            return
         }
         try replay(batch)
         position = OffsetAndEpoch(offset: batch.nextOffset, epoch: batch.partitionLeaderEpoch)
@@ -147,12 +159,14 @@ package struct StoredMetadata {
 
     // MARK: The end of the log
 
-    /// Throws if other files in the log directory show that the metadata log once extended beyond its current end.
-    /// Without this check, a truncated log would look like a log with an incomplete last write.
+    /// Throws if the metadata log is damaged, or if other files in the log directory show that the log once extended
+    /// beyond its current end. Without this check, a truncated log would look like a log with an incomplete last write.
     package func checkComplete(in logDirectory: String, on fileSystem: any FileSystem)
         throws(QuorumRecoveryError)
     {
         let directory = SnapshotStore(in: logDirectory, on: fileSystem).directory
+        let remedy = " If no other copy exists, add --allow-data-loss."
+        if let damage { throw Self.unusable(directory, because: damage, remedy: remedy) }
         let impliedEnd: Offset
         let isCleanShutdown: Bool
         do throws(LogError) {
@@ -176,8 +190,8 @@ package struct StoredMetadata {
         }
         throw QuorumRecoveryError(
             "The metadata log in \(directory) is corrupt: it ends at offset \(position.offset.rawValue), but "
-                + "\(evidence). Nothing was changed. Recover from another controller or from a broker. If no other "
-                + "copy exists, add --allow-data-loss.")
+                + "\(evidence). Nothing was changed. Recover from another controller or from a broker.\(remedy)"
+        )
     }
 
     /// Returns the broker epoch in the first line of the registration file, or nil if the directory has no such file.
@@ -195,11 +209,12 @@ package struct StoredMetadata {
         }
     }
 
-    /// Throws if the segments contain anything other than valid batches and one incomplete write at the end.
-    private mutating func checkTail(
-        of directory: String, validBytes: Int64, endingAt logEnd: Offset,
+    /// Returns true if the segments contain only valid batches and at most one incomplete write at the end. Sets
+    /// `tornBytes` to the number of bytes that do not belong to a valid batch.
+    private mutating func hasValidTail(
+        in directory: String, after validBytes: Int64, endingAt logEnd: Offset,
         _ fileSystem: any FileSystem
-    ) throws {
+    ) throws -> Bool {
         let segments = try fileSystem.list(directory).compactMap { SegmentFileName($0.name) }
             .filter { $0.kind == .log }
         var sizes: [Int64] = []
@@ -208,17 +223,15 @@ package struct StoredMetadata {
             defer { file.close() }
             sizes.append(try file.size())
         }
-        guard let last = segments.last, let lastSize = sizes.last else { return }
+        guard let last = segments.last, let lastSize = sizes.last else { return true }
         tornBytes = sizes.reduce(0, +) - validBytes
-        let corrupt = Corruption(
-            description: "the log cannot be read beyond offset \(position.offset.rawValue)")
         guard last.offset <= position.offset, tornBytes <= min(lastSize, Self.tornBytesMax) else {
-            throw corrupt
+            return false
         }
         let file = try fileSystem.open("\(directory)/\(last)", .read)
         defer { file.close() }
         let tail = try file.read(at: lastSize - tornBytes, count: Int(tornBytes))
-        guard Self.isTornWrite(tail, at: max(logEnd, last.offset)) else { throw corrupt }
+        return Self.isTornWrite(tail, at: max(logEnd, last.offset))
     }
 
     /// Returns true if a crash can explain `tail`: it has only zeros, or it is the beginning of the batch at `offset`

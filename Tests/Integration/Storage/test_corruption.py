@@ -7,7 +7,6 @@ import glob
 import os
 import re
 import struct
-import subprocess
 import time
 import unittest
 
@@ -438,10 +437,10 @@ class Corruption(unittest.TestCase):
             self.assertEqual(node.process.wait(20), 1)
             self.assertIn(f"{path} is corrupt at byte", node.tail(5))
             self.assertEqual(os.path.getsize(path), len(whole))
-        output = re.search(r"\((truncate -s \d+ .*?)\)", node.tail(5)).group(1)
+        command = re.search(r"run `martlet (.*?)`", node.tail(5)).group(1).replace("FILE", node.config).split()
         topics = ("topics", "--bootstrap-server", self.cluster.bootstrap, "--list")
         # Restore a backup whose last write is torn. The present manifest shows that this write was synced.
-        manifest = os.path.join(directory, re.search(r"delete the hidden file (\S+)", node.tail(5)).group(1))
+        manifest = os.path.join(directory, ".martlet_manifest.deleted")
         with open(path, "wb") as file:
             file.write(whole[:-1])
         node.start()
@@ -452,12 +451,11 @@ class Corruption(unittest.TestCase):
         self.assertEqual(run(*topics).stdout.split(), ["orders", "states"])
         self.assertEqual(node.terminate(), 0)
         # Without a backup, follow the instructions of the error message.
-        flip(path, whole.index(b"orders"))
-        subprocess.run(output.split(), check=True)
-        os.remove(manifest)
+        flip(path, whole.index(b"states"))
+        self.assertIn("The rest of the metadata log", run(*command, "--yes").stdout)
         node.start()
         node.wait_ready()
-        self.assertEqual(run(*topics).stdout.split(), [])
+        self.assertEqual(run(*topics).stdout.split(), ["orders"])
 
     def wait_for_another_leader(self, former):
         deadline = time.monotonic() + 20

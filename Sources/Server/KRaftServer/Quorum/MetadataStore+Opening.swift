@@ -24,13 +24,11 @@ extension MetadataStore {
         do throws(MetadataStoreError) {
             return try open()
         } catch .log(.midLogCorruption(let corruption)) {
-            loss = .corruptLog(corruption)
+            loss = .lostRecords("\(LogError.midLogCorruption(corruption))")
         } catch .log(.missingRecords(let offsets)) {
-            let reason =
-                "the records from offset \(offsets.lowerBound.rawValue) on are missing. No other controller "
-                + "has these records. Restore the directory from a backup. To start without the records instead, "
-                + "delete the manifest (rm \(files.directory)/\(PartitionLog.manifestName))."
-            loss = .log(.corruptFile(path: files.directory, reason: reason))
+            loss = .lostRecords(
+                "\(files.directory) lacks the records from offset \(offsets.lowerBound.rawValue) on"
+            )
         } catch {
             throw error
         }

@@ -11,8 +11,8 @@ package enum MetadataStoreError: Error, CustomStringConvertible {
     case log(LogError)
     case corrupt(path: String, cause: String)
     case tooNew(path: String, unsupportedFeature: String)
-    /// The log of the only controller is corrupt in the middle.
-    case corruptLog(MidLogCorruption)
+    /// The log of the only controller has lost synced records. The value describes the damage.
+    case lostRecords(String)
 
     package var description: String {
         switch self {
@@ -20,12 +20,9 @@ package enum MetadataStoreError: Error, CustomStringConvertible {
         case .corrupt(let path, let cause):
             "\(path) is corrupt: \(cause). If the other controllers are healthy, move the directory "
                 + "away and format this node again. It then fetches the metadata from them."
-        case .corruptLog(let corruption):
-            "\(LogError.midLogCorruption(corruption)). No other controller has these records. Restore the directory "
-                + "from a backup. To discard the records instead, truncate the file "
-                + "(truncate -s \(corruption.position) \(corruption.path))"
-                + (corruption.newerSegments > 0 ? ", delete the newer .log files," : "")
-                + " and delete the hidden file \(PartitionLog.manifestName) next to it."
+        case .lostRecords(let damage):
+            "\(damage). No other controller has these records. Restore the directory from a backup. To continue "
+                + "without the records instead, run `martlet storage recover-quorum -c FILE --allow-data-loss`."
         case .tooNew(let path, let unsupportedFeature):
             "\(path) was written by a newer version: \(unsupportedFeature). Start this node with that version."
         }

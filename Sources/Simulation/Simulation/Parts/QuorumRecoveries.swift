@@ -114,6 +114,7 @@ final class QuorumRecoveries: SwarmPart {
             SimulatedFileSystem(survivor.disk, process), NodeLayout.dataDirectory
         )
         let stored = try StoredMetadata(in: directory, on: fileSystem)
+        precondition(stored.damage == nil, "no fault damages the metadata log")
         let epoch = max(stored.position.epoch, LeaderEpoch(stored.storedTerm.rawValue))
         let recovered = try RecoveredMetadata(
             from: stored.image, end: OffsetAndEpoch(offset: stored.position.offset, epoch: epoch),

@@ -160,6 +160,9 @@ struct QuorumRecoveryPlan {
                 "  Any newer metadata of broker \(broker.rawValue), which was not checked: \(cause)"
             )
         }
+        if let damage = source.damage {
+            lines.append("  The rest of the metadata log, because \(damage).")
+        }
         if source.tornBytes > 0 {
             lines.append(
                 "  An incomplete write of \(source.tornBytes) bytes at the end of the log.")

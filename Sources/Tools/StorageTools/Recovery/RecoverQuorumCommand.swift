@@ -17,7 +17,9 @@ struct RecoverQuorumCommand {
     static let flags = [
         Flag("dry-run", "With recover-quorum: show what may be lost, and change nothing."),
 
-        Flag("allow-data-loss", "With recover-quorum: accept a metadata log whose end is missing."),
+        Flag(
+            "allow-data-loss",
+            "With recover-quorum: accept a metadata log that is corrupt or whose end is missing."),
         Flag(
             "allow-older-metadata",
             "With recover-quorum: continue although a running broker has newer metadata."),
@@ -72,6 +74,11 @@ struct RecoverQuorumCommand {
             try directories.addSource(path)
             (sourcePath, source) = (path, try storedMetadata(in: path))
         }
+        if !arguments.has("allow-data-loss") {
+            do { try source.checkComplete(in: sourcePath, on: host.fileSystem) } catch {
+                throw .failed(error.description)
+            }
+        }
         guard source.image.level(of: FeatureName.metadataVersion) > 0 else {
             throw .failed(
                 "\(sourcePath) contains no cluster metadata. Run this command on a controller that has "
@@ -82,11 +89,6 @@ struct RecoverQuorumCommand {
             throw .failed(
                 "The metadata in \(sourcePath) was written by a newer version. Nothing was changed."
             )
-        }
-        if !arguments.has("allow-data-loss") {
-            do { try source.checkComplete(in: sourcePath, on: host.fileSystem) } catch {
-                throw .failed(error.description)
-            }
         }
         let voters = try await probe(QuorumRecoveryPlan.formerVoters(in: source, of: node))
         let positions = try await probeBrokers(in: source.image, clusterID: directories.clusterID)
