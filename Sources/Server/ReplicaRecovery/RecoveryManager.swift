@@ -31,7 +31,7 @@ package final class RecoveryManager: CorruptionListener {
     /// Discards the corruption state of a partition whose log was replaced.
     package func logReplaced(_ key: PartitionKey) {
         corruptionRepaired(in: key)
-        scrubber?.findings.removeAll(of: key)
+        scrubber?.logReplaced(key)
         watchDamagedRanges(of: key)
     }
 

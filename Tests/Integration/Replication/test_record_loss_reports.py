@@ -56,6 +56,7 @@ class Tools(RecordLossCase):
         self.assertIn("in use by a running node", run(*command, "--yes", check=False).stderr)
         node.terminate()
         self.assertIn("add --yes", run(*command, check=False).stderr)
+        self.assertIn("only once", run(*command, "--partition", "orders-1", "--yes", check=False).stderr)
         restart(node)
         self.assertIn("Accepted the loss of offsets 10 to 19 of orders-0.", self.accept_loss(node))
         self.wait_for_explanation("topic", "orders", "healthy", 0)

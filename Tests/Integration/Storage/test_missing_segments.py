@@ -172,7 +172,9 @@ class ThreeReplicas(MissingSegmentsCase):
         node.terminate()
         os.remove(segments(node)[0])
         restart(node)
-        wait("the copy", lambda: "replicaMoved partition=orders-0" in node.tail(100_000))
+        wait("the copy", lambda: "segmentRepaired partition=orders-0" in node.tail(100_000))
+        self.assertIn("repairCopiesLog partition=orders-0", node.tail(100_000))
+        self.assertNotIn("segmentRepairFailed", node.tail(100_000))
         self.lead_with(2)
         unique = [number for number in range(60) if number % 10 < 7]
         self.assertEqual([number for number in read(self.bootstrap, "orders") if number % 10 < 7], unique)

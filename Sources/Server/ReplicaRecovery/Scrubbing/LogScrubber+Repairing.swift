@@ -142,15 +142,16 @@ extension LogScrubber {
         case .repaired:
             findings.remove(.corrupt, from: segmentKey(of: run))
             partition.removeCorruptRange(at: corruption.offset)
-            metrics.recordRepair()
             replicaManager.corruptionListener?.corruptionRepaired(in: partition.key)
-            context.node.log.info(
-                "segmentRepaired",
-                ["partition": partition.name, "file": corruption.path])
+            reportRepair(of: corruption.path, in: partition)
             watchDamagedRanges(of: partition.key)
         case .failed(let cause, let mismatch):
+            if let mismatch, beginResync(run, corruption, after: mismatch) {
+                context.node.log.info(
+                    "repairCopiesLog", ["partition": partition.name, "file": corruption.path])
+                break
+            }
             if isFirstReport { logCorruption("segmentRepairFailed", run, corruption, cause) }
-            if let mismatch, beginResync(run, corruption, after: mismatch) { break }
             partition.markUnrepaired(at: corruption.offset)
             // The leader changed during the repair, so another attempt may succeed.
             if run.leaderEpoch != partition.assigned.leaderEpoch {
@@ -164,6 +165,22 @@ extension LogScrubber {
             }
         }
         scrubNext(in: partition.directory)
+    }
+
+    /// Ends the findings of a partition whose log was replaced with an intact copy, and reports its corrupt segments as
+    /// repaired.
+    func logReplaced(_ key: PartitionKey) {
+        let repaired = findings.removeAll(of: key)
+        guard let partition = replicaManager.partitions[key] else { return }
+        for baseOffset in repaired {
+            let name = SegmentFileName(baseOffset, .log)
+            reportRepair(of: "\(partition.log.directory)/\(name)", in: partition)
+        }
+    }
+
+    private func reportRepair(of path: String, in partition: Partition) {
+        metrics.recordRepair()
+        context.node.log.info("segmentRepaired", ["partition": partition.name, "file": path])
     }
 
     /// Starts to refetch the log from the leader after an in-place repair has rejected the other replicas' batches. A

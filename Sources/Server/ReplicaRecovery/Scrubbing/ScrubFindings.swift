@@ -46,10 +46,13 @@ final class ScrubFindings {
         findingsChanged()
     }
 
-    /// Removes all findings of a partition, because its log was replaced.
-    func removeAll(of key: PartitionKey) {
+    /// Removes all findings of a partition, because its log was replaced. Returns the base offsets of the partition's
+    /// corrupt segments in ascending order.
+    func removeAll(of key: PartitionKey) -> [Offset] {
+        let corrupt = segmentEnds.keys.filter { $0.segment.key == key && $0.kind == .corrupt }
         segmentEnds = segmentEnds.filter { $0.key.segment.key != key }
         findingsChanged()
+        return corrupt.map(\.segment.baseOffset).sorted()
     }
 
     /// Updates the gauges, and checks periodically whether the segments still exist. The periodic check finds the

@@ -172,11 +172,16 @@ final class SegmentRepair {
                 repair.abort(because: error.description)
                 repair.partition.storageFailed(.file(error))
             case .failure(let error):
-                if case .unexpectedOffset = error { repair.mismatch = .batches }
+                var cause = error.description
+                if case .unexpectedOffset = error {
+                    repair.mismatch = .batches
+                    cause =
+                        "the replica may not have the original batches, for example because of compaction"
+                }
                 if case .unexpectedEpoch = error, repair.partition.log.mayLackEpochs {
                     repair.mismatch = .lostEpoch
                 }
-                repair.dropSource(by: replica, error.description, from: offset)
+                repair.dropSource(by: replica, cause, from: offset)
             }
         }
     }

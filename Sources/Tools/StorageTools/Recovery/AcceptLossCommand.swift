@@ -28,6 +28,10 @@ struct AcceptLossCommand {
                 "argument --partition is required, and must be a topic and a partition number: orders-0"
             )
         }
+        guard arguments.values("partition").count == 1 else {
+            throw .usage(
+                "argument --partition may be given only once. Run one command for each partition.")
+        }
         let directories = try RecoveryDirectories(
             of: node, expectedClusterID: nil, on: host.fileSystem)
         defer { for directory in directories.locked { directory.release() } }
