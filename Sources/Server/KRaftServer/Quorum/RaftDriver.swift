@@ -263,7 +263,7 @@ package final class RaftDriver {
 
     package func stop() {
         isStopped = true
-        for peer in peers.values { peer.close() }
+        for (_, peer) in peers.sorted(by: { $0.key < $1.key }) { peer.close() }
         peers = [:]
     }
 
