@@ -113,9 +113,16 @@ extension PartitionLog {
     public func persistLogStart(after previous: Offset) throws(LogError) {
         guard earliestOffset > min(previous, local.manifest.head.startOffset) else { return }
         local.manifest.edit { $0.startOffset = earliestOffset }
-        guard isOnDisk, let write = try local.storeManifestIfPossible(by: .nextFlush) else {
-            return
+        guard isOnDisk else { return }
+        let write: UInt64?
+        do throws(LogError) {
+            write = try local.storeManifestIfPossible(by: .nextFlush)
+        } catch {
+            // The log directory is about to go offline. Until then, the replica must not report the offset as durable.
+            flushState.logStartChanges.append((.max, previous))
+            throw error
         }
+        guard let write else { return }
         let synced = local.manifest.syncedWrite
         flushState.logStartChanges.removeAll { $0.write <= synced }
         flushState.logStartChanges.append((write, previous))
