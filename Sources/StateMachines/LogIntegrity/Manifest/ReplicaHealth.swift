@@ -63,14 +63,12 @@ public struct ReplicaHealth: Hashable, Sendable {
         return (known + unconfirmedGaps.map(\.lowerBound)).min()
     }
 
-    /// True while the scrubber repairs a range, or still has to try the repair of a corrupt batch that recovery has
-    /// kept. The replica must not rejoin the ISR in the meantime.
+    /// True while the scrubber repairs a range, or still has to try the repair of one of the `damagedRanges`.
+    /// The replica must not rejoin the ISR in the meantime.
     public var isBeingRepaired: Bool {
         corruptRanges.contains { range in
             guard range.isSuspected else { return !range.isUnrepaired }
-            return damagedRanges.contains {
-                $0.cause == .corrupt && $0.offsets.contains(range.from)
-            }
+            return damagedRanges.contains { $0.offsets.contains(range.from) }
         }
     }
 
