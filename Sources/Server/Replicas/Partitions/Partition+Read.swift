@@ -132,10 +132,7 @@ extension Partition {
         {
             return rejection
         }
-        // An isolated leader still serves committed records, but new ones arrive only at its successor.
-        if replicaManager.isIsolatedLeader(of: key), !reader.isFollower,
-            target.fetchOffset >= readableEnd(for: reader)
-        {
+        if mustRedirectAtEnd(reader), target.fetchOffset >= readableEnd(for: reader) {
             return .failure(.notLeaderOrFollower)
         }
         var result = resultWithoutRecords(of: target, for: reader)
@@ -179,6 +176,14 @@ extension Partition {
         } catch {
             return failure(error, readingAt: target.fetchOffset, for: reader)
         }
+    }
+
+    /// Returns true if a consumer that has read all records of this replica must continue at another broker. An
+    /// isolated leader and a follower outside the ISR still serve committed records, but may never receive new records.
+    private func mustRedirectAtEnd(_ reader: FetchClient) -> Bool {
+        guard case .consumer(_, let place) = reader else { return false }
+        guard follower != nil else { return replicaManager.isIsolatedLeader(of: key) }
+        return place?.isTool != true && !assigned.inSyncReplicas.contains(context.nodeID)
     }
 
     /// Returns a result that has the offsets of this replica, but no records yet.
