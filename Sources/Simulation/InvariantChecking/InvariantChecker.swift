@@ -225,6 +225,12 @@ public final class InvariantChecker {
         return state?.hadUncleanElection == true
     }
 
+    /// Returns true if a reassignment has ever removed a replica of the partition.
+    package func hasRemovedReplicas(_ topicPartition: TopicPartition) -> Bool {
+        let state = metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0] }
+        return state?.removedReplicas.isEmpty == false
+    }
+
     /// Returns the offset below which all records of the partition are committed.
     package func committedEnd(of topicPartition: TopicPartition) -> Offset {
         metadata.key(of: topicPartition).map { partitions.committedEnd(of: $0) } ?? .zero

@@ -62,6 +62,8 @@ final class PartitionCheckState {
     var isVolatile = false
     /// True if the topic is deleted. Followers may remove their logs before the leader applies the deletion.
     var isDeleted = false
+    /// The partition epoch at which the topic was last deleted, or nil if it was never deleted.
+    var deletedAtEpoch: PartitionEpoch?
     /// True if the controller has ever elected a leader that was neither in the ISR nor in the ELR.
     var hadUncleanElection = false
     /// The receiver of the result of an unclean election that a client has requested. Nil if none is allowed.

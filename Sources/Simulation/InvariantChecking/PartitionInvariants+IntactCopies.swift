@@ -12,6 +12,8 @@ extension PartitionInvariants {
         guard !track.isVolatile, !track.corruptReplicas.contains(node),
             !track.removedReplicas.contains(node), before.directory == after.directory
         else { return }
+        // After an undeletion, a replica starts with an empty log if its broker cannot restore the retained log.
+        if let deleted = track.deletedAtEpoch, before.partitionEpoch <= deleted { return }
         // A replica that lacks committed records of a compacted log may rebuild that log (decision 0350).
         if track.committed.isCompacted, after.logEndOffset == after.logStartOffset,
             before.logEndOffset < track.committed.end

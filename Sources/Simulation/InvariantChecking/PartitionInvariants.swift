@@ -93,7 +93,9 @@ final class PartitionInvariants {
     }
 
     func topicDeleted(_ id: TopicID) {
-        for (key, track) in partitionStates where key.topicID == id { track.isDeleted = true }
+        for (key, track) in partitionStates where key.topicID == id {
+            (track.isDeleted, track.deletedAtEpoch) = (true, track.newest?.partitionEpoch)
+        }
     }
 
     private func checkComplete(_ node: BrokerID, _ track: PartitionCheckState) {
@@ -287,7 +289,10 @@ final class PartitionInvariants {
         _ track: PartitionCheckState, from: Offset
     ) {
         guard !track.isVolatile, !track.isExempt(incarnation.node) else { return }
-        guard let log = disks.log(of: incarnation.node, track.name, .visible) else { return }
+        // A replica that has lost segments may have a gap until it is repaired. Its log is compared when it joins the ISR.
+        guard !exempted.contains(incarnation.node) || track.candidates.contains(incarnation.node),
+            let log = disks.log(of: incarnation.node, track.name, .visible)
+        else { return }
         let end = status.highWatermark
         if end > track.committed.end {
             violations.report(

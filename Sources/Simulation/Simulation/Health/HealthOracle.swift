@@ -185,10 +185,8 @@ final class HealthOracle {
                 if finding.isOf(.quorumSize) { return voters.count != 2 }
                 guard finding.isOf(.setAside, .lostRecords) else { return true }
                 return !finding.partitions.allSatisfy {
-                    // After an unclean election, a follower cannot know whether the records that it truncates were
-                    // committed, so the follower must report them. The replication invariants detect an actual loss.
                     partitionsWithLostRecords.contains($0) || mayHaveLostRecords($0)
-                        || finding.isOf(.setAside) && cluster.checker.hadUncleanElection(in: $0)
+                        || finding.isOf(.setAside) && mayHaveSetRecordsAside($0, finding)
                 }
             }
             if unexpected?.isEmpty == true { return true }
@@ -202,6 +200,19 @@ final class HealthOracle {
             cluster.time.advance(Self.interval / 4)
         }
         return false
+    }
+
+    /// Returns true if a broker may have set records aside without knowing whether they are still needed. The
+    /// replication invariants detect an actual loss.
+    ///
+    /// After an unclean election, a follower cannot know whether the records that it truncates were committed. A
+    /// metadata snapshot does not show whether a log was reassigned, or whether its assignment was lost.
+    private func mayHaveSetRecordsAside(_ partition: TopicPartition, _ finding: HealthFinding)
+        -> Bool
+    {
+        cluster.checker.hadUncleanElection(in: partition)
+            || cluster.checker.hasRemovedReplicas(partition)
+                && finding.evidence.contains("stray-log")
     }
 
     private static func list(_ findings: [HealthFinding]) -> String {

@@ -13,7 +13,7 @@ final class UndeleteWorkload: SwarmPart {
 
     private let cluster: SimulatedCluster
     private let archive: Workload
-    /// True if a broker may release the logs of the deleted topic, because its disk fills up.
+    /// True if a broker may release the logs of the deleted topic, because a write fails for lack of space.
     private let mayReleaseLogs: Bool
     private var stage = Stage.writing
     /// The first offset of partition 0, or nil while the result of DeleteRecords is unknown.
@@ -23,7 +23,7 @@ final class UndeleteWorkload: SwarmPart {
     init(on cluster: SimulatedCluster, _ selection: SwarmSelection) {
         self.cluster = cluster
         archive = Workload(on: cluster, topic: "archive", partitionCount: 2, allowsRetention: true)
-        mayReleaseLogs = selection.has(.fullDisk)
+        mayReleaseLogs = selection.has(.fullDisk) || selection.has(.checkpointFailure)
     }
 
     func start() {
