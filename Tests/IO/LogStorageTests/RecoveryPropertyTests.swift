@@ -21,6 +21,11 @@ struct RecoveryPropertyTests {
         case flippedBit, zeroedSector, zeroedHead, shortened, removed
     }
 
+    /// The reason why the manifest has no digest of a transaction index.
+    enum DigestLoss: CaseIterable {
+        case none, removedManifest, interruptedCompaction
+    }
+
     /// Builds a log whose batches are all synced and described by the manifest.
     private func syncedHistory(seed: Int, hasOtherReplicas: Bool = true) throws -> RecoveryHistory {
         var history = try RecoveryHistory(seed: seed, hasOtherReplicas: hasOtherReplicas)
@@ -178,9 +183,9 @@ struct RecoveryPropertyTests {
         }
     }
 
-    @Test(arguments: 0..<45, [false, true])
+    @Test(arguments: 0..<45, DigestLoss.allCases)
     func `a damaged transaction index never changes which transactions are aborted`(
-        seed: Int, losesManifest: Bool
+        seed: Int, digestLoss: DigestLoss
     ) throws {
         var history = try syncedHistory(seed: seed)
         try history.test.append(
@@ -200,7 +205,16 @@ struct RecoveryPropertyTests {
             }
         }
         let expected = try abortedBatches()
-        var checkpoints = try stop(&history)
+        let losesManifest = digestLoss == .removedManifest
+        var checkpoints: LogCheckpointState
+        if digestLoss == .interruptedCompaction {
+            try history.log.local.manifest.beginSwap(
+                of: .zero..<history.log.activeSegmentBaseOffset)
+            history.system.crash(keepEverything: true)
+            checkpoints = history.test.saved
+        } else {
+            checkpoints = try stop(&history)
+        }
         let paths = history.system.names(TestLog.directory).map { "\(TestLog.directory)/\($0)" }
             .filter { $0.hasSuffix(".txnindex") && history.system.contents($0)?.isEmpty == false }
         let path = paths[history.random.nextInt(paths.count)]

@@ -28,7 +28,8 @@ extension LogLoader {
             return try log.truncateFully(andStartAt: log.logStartOffset, now: now)
         }
         try restoreOffsets(evidence, recoveryPoint: recoveryPoint)
-        try restoreProducers(examined, from: tailStart, legacy)
+        let hadManifest = evidence.manifest != nil || log.recoveryReport.manifestDamage != nil
+        try restoreProducers(examined, from: tailStart, hadManifest: hadManifest, legacy)
         try storeManifest(replacing: evidence.manifest)
     }
 
@@ -130,8 +131,7 @@ extension LogLoader {
     // MARK: Producers and transaction indexes
 
     private func restoreProducers(
-        _ examined: [Examined], from tailStart: Offset,
-        _ legacy: LegacyMarkers
+        _ examined: [Examined], from tailStart: Offset, hadManifest: Bool, _ legacy: LegacyMarkers
     ) throws(LogError) {
         guard log.configuration.tracksProducers else { return }
         let findings = Dictionary(
@@ -144,7 +144,6 @@ extension LogLoader {
             log.unconfirmedGaps.last?.upperBound ?? .zero)
         try log.rebuildTransactionIndexes(now: now) { segment in
             findings[segment.baseOffset]?.scannedFrom ?? replayStart < replayStart
-
         }
         try log.loadProducers(upTo: replayStart, now: now)
         try log.checkStartSnapshot(now: now)
@@ -152,7 +151,9 @@ extension LogLoader {
             let entries = try segment.transactionIndex.transactions()
             guard let claims = findings[segment.baseOffset]?.task.claims, claims.end.position > 0
             else {
-                return mustVerifyWithoutDigest(segment)
+                // No digest describes this index, because the manifest was lost or a crash has interrupted a compaction.
+                // Only the first startup after Apache Kafka trusts the index, so that it need not read the whole log.
+                return hadManifest && canRebuildIndex(of: segment)
                     || entries.count < legacy.abortedCount(inSegmentAt: segment.baseOffset)
             }
             let claimed = entries.prefix { $0.lastOffset < claims.end.offset }
@@ -170,13 +171,10 @@ extension LogLoader {
         try log.refetchIfTransactionsAreUnknown(snapshotLimit: replayStart)
     }
 
-    /// Returns true if the digest of a segment's transaction index was lost with the manifest, so that only the batches
-    /// can confirm the index. Returns false if the transactions that are open at the start of the segment are unknown,
-    /// because a rebuilt index could then lack entries.
-    private func mustVerifyWithoutDigest(_ segment: Segment) -> Bool {
-        guard log.recoveryReport.manifestDamage != nil, !log.lacksProducerState else {
-            return false
-        }
+    /// Returns false if the transactions that are open at the start of a segment are unknown, because a rebuilt
+    /// transaction index could then lack entries.
+    private func canRebuildIndex(of segment: Segment) -> Bool {
+        guard !log.lacksProducerState else { return false }
         return log.snapshots.contains(segment.baseOffset)
             || segment.baseOffset <= log.health.intactEnd ?? segment.baseOffset
     }
