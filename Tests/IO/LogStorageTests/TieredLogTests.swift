@@ -89,6 +89,21 @@ struct TieredLogTests {
         }
     }
 
+    @Test(arguments: UInt64(1)...10)
+    func `a power failure right after the manifest was rebuilt keeps the remote records`(
+        seed: UInt64
+    ) throws {
+        var test = try makeLog(seed: seed)
+        try deleteLocally(test, below: 4)
+        try test.checkpoint()
+        try test.removeManifest()
+        test.configuration.adoptsRemoteSegments = true
+        test.saved.expectsManifest = true
+        try test.crashAndStart(keepEverything: true)
+        try test.crashAndStart()
+        #expect(test.log.earliestOffset == 0)
+    }
+
     @Test func `a batch that compaction has changed is not compared with a remote batch`() throws {
         let local = try #require(try makeLog().readAll().first)
         var (other, compacted) = (local, local)

@@ -101,11 +101,8 @@ extension LogLoader {
         throws(LogError)
     {
         let end = log.logEndOffset
-        if log.isTiered || evidence.manifest == nil && log.configuration.adoptsRemoteSegments,
-            evidence.startOffset < log.logStartOffset
-        {
+        if log.isTiered, evidence.startOffset < log.logStartOffset {
             log.remoteStartOffset = evidence.startOffset
-            local.manifest.edit { $0.isTiered = true }
         }
         if log.epochs.truncateStart(at: log.earliestOffset) { log.flushState.epochsChanged += 1 }
         log.cleanedUpTo = min(log.cleanedUpTo, end)

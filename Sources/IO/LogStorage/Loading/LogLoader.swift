@@ -254,9 +254,15 @@ struct LogLoader {
         // Only the logs that a broker loads at startup are compared with other replicas. Other logs accept their gaps.
         let unconfirmed = salvage?.repairsSegments == true ? plan.unconfirmedOffsets : nil
         local.unconfirmedOffsets = local.manifest.head.unconfirmedOffsets ?? unconfirmed
+        // Without a manifest, the records before the first segment may be in tiered storage.
+        let mayBeTiered =
+            log.configuration.adoptsRemoteSegments
+            && evidence.startOffset < local.segments[0].baseOffset
         local.manifest.edit { head in
             head.startOffset = evidence.startOffset
-            if stored == nil { head.unlistedEnd = end.offset }
+            if stored == nil {
+                (head.unlistedEnd, head.isTiered) = (end.offset, head.isTiered || mayBeTiered)
+            }
             if end.offset < history.recoveryPoint { head.isRecoveryPointStale = true }
             if plan.loss != nil { head.generation += 1 }
         }
