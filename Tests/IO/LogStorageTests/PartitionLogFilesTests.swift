@@ -9,6 +9,17 @@ import Testing
 
 @Suite("PartitionLog files")
 struct PartitionLogFilesTests {
+    @Test func `a log start offset is not durable if the write of the manifest has failed`() throws
+    {
+        var test = try TestLog()
+        for value in 0..<3 { try test.append([value]) }
+        try test.checkpoint()
+        try test.log.advanceLogStart(to: 2)
+        test.system.fault = { _, path in path == TestLog.manifestPath ? .failed : nil }
+        #expect(throws: LogError.self) { try test.log.persistLogStart(after: .zero) }
+        #expect(test.log.durableLogStartOffset == .zero)
+    }
+
     /// Returns the lines of a checkpoint file without trailing whitespace, which Kafka also ignores.
     func rows(_ test: TestLog, _ name: String) -> [String]? {
         text(test, name)?.split(separator: "\n").map { line in

@@ -1,6 +1,8 @@
 import Model
-import Simulation
+import SimulatedIO
 import Testing
+
+@testable import Simulation
 
 @Suite("Fetching from followers")
 struct FollowerFetchingTests {
@@ -36,6 +38,25 @@ struct FollowerFetchingTests {
         #expect(fixture.waitUntilAllInSync(within: .seconds(20)))
         near.losePower()
         #expect(fixture.acknowledgesMore(within: .seconds(15)))
+        fixture.finish()
+    }
+
+    @Test func `a consumer returns to the leader when its follower has left the ISR`() throws {
+        var plan = ClusterSpec.separate(controllers: 1, brokers: 3)
+        plan.fetchesFromFollowers = true
+        plan.settings = ["replica.lag.time.max.ms=1500"]
+        let fixture = ScenarioFixture(204, plan)
+        let (near, history) = (try fixture.followerBroker(), fixture.workload.history)
+        fixture.workload.startReading(in: ClusterSpec.rack(of: near.id))
+        #expect(fixture.acknowledgesMore(within: .seconds(5)))
+        fixture.cluster.cut(from: near, to: try fixture.leader())
+        #expect(fixture.acknowledgesMore(within: .seconds(10)))
+        let end = history.end(of: fixture.topicPartition)
+        #expect(
+            fixture.cluster.time.advance(atMost: .seconds(3)) {
+                history.readEnd(of: fixture.topicPartition) >= end
+            })
+        fixture.cluster.heal()
         fixture.finish()
     }
 }

@@ -31,8 +31,9 @@ struct SwarmTests {
         #expect(coverage.summary.hasPrefix("3 of "))
     }
 
+    /// In this seed, the leader of a quorum of three voters shuts down.
     @Test func `a swarm run repeats its trace for the same seed`() {
-        let runs = (0..<2).map { _ in SwarmScenario(seed: 6, recordsTimeline: false) }
+        let runs = (0..<2).map { _ in SwarmScenario(seed: 100_315, recordsTimeline: false) }
         for run in runs { run.execute() }
         runs[0].cluster.expectNoViolation()
         #expect(runs[0].cluster.time.trace == runs[1].cluster.time.trace)
