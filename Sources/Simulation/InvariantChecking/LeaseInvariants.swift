@@ -37,7 +37,10 @@ final class LeaseInvariants {
     /// - Parameter status: The state of a replica on a loop for which `observe` returned true.
     func check(_ status: LocalReplicaStatus, of node: BrokerID) {
         guard status.isLeader, let state = newest.partition(status.key) else { return }
-        guard state.leaderEpoch > status.leaderEpoch else { return }
+        // A broker that shuts down has requested its fencing, so the controller does not wait for its lease.
+        guard state.leaderEpoch > status.leaderEpoch,
+            newest.broker(node)?.isInControlledShutdown != true
+        else { return }
         violations.report(
             .fencedHoldNoLease,
             "\(status.partition) epoch \(status.leaderEpoch.rawValue): \(node.rawValue) was fenced and "

@@ -32,6 +32,20 @@ struct DiskTests {
         #expect(disk.bytes(of: path)?.utf8 == "kept")
     }
 
+    @Test
+    func
+        `a file that was moved to another directory does not return after both directories are synced`()
+        throws
+    {
+        try files.createDirectory("/other", withParents: true)
+        try files.syncDirectory("/")
+        try files.open(path, .create).sync()
+        try files.rename(path, to: "/other/file")
+        for directory in ["/other", "/data"] { try files.syncDirectory(directory) }
+        disk.losePower()
+        #expect(disk.paths == ["/other/file"])
+    }
+
     /// The test makes hundreds of writes, so that the file's extents are merged several times.
     @Test func `a simulated file returns the latest data after random writes and truncations`()
         throws

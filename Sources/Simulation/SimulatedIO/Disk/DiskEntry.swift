@@ -213,9 +213,13 @@ package enum DiskEntry {
 
 /// An atomic change of directory entries. A rename is a single change, so a power loss keeps all of it or none of it.
 struct DirectoryEntryChange {
-    struct Name {
+    struct Name: Equatable {
         let directory: DiskDirectory
         let name: String
+
+        static func == (one: Name, other: Name) -> Bool {
+            one.directory === other.directory && one.name == other.name
+        }
     }
 
     /// The directory entry name that this change removes, provided that the name still refers to `entry`.
@@ -224,9 +228,13 @@ struct DirectoryEntryChange {
     var added: Name?
     let entry: DiskEntry
 
+    var names: [Name] { [removed, added].compactMap { $0 } }
+
     func touches(_ directory: DiskDirectory) -> Bool {
         removed?.directory === directory || added?.directory === directory
     }
+
+    func touches(_ name: Name) -> Bool { removed == name || added == name }
 
     func applyDurably() {
         if let removed, removed.directory.durable[removed.name]?.number == entry.number {

@@ -281,8 +281,19 @@ public final class SimulatedDisk: @unchecked Sendable {
 
     func synced(_ directory: DiskDirectory) {
         guard !ignoresSyncs else { return countOperation() }
-        for change in nameChanges where change.touches(directory) { change.applyDurably() }
-        nameChanges.removeAll { $0.touches(directory) }
+        // A rename from another directory cannot become durable before the changes that gave the file its old name.
+        var (synced, pending) = ([DirectoryEntryChange](), [DirectoryEntryChange]())
+        var foreignNames: [DirectoryEntryChange.Name] = []
+        for change in nameChanges.reversed() {
+            guard change.touches(directory) || foreignNames.contains(where: change.touches) else {
+                pending.append(change)
+                continue
+            }
+            synced.append(change)
+            foreignNames += change.names.filter { $0.directory !== directory }
+        }
+        for change in synced.reversed() { change.applyDurably() }
+        nameChanges = pending.reversed()
         durableNamesVersion += 1
         time.trace.record(.sync, directory.number, at: time.now)
         countOperation()

@@ -67,6 +67,7 @@ extension TieredStorageWorkload {
     }
 
     func heal() {
+        if selection.has(.manifestDamage) { deleteExpiredRecords() }
         (store.outage, store.faults) = (nil, SimulatedObjectStore.Faults())
         for (key, content) in damagedObjects where store[key] != nil { store[key] = content }
         damagedObjects = []

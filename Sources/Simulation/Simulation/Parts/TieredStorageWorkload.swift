@@ -78,6 +78,14 @@ final class TieredStorageWorkload: SwarmPart {
         store[Self.ownerKey] = nil
     }
 
+    /// Deletes the records that retention has already removed, as an operator must after a loss of the manifests. If
+    /// retention has removed segments before their upload, the replicas otherwise report lost remote log metadata.
+    func deleteExpiredRecords() {
+        let partition = events.partitions[0]
+        let start = invariants.remoteOffsets(of: partition).lowerBound
+        if start > .zero { events.deleteRecords(of: partition, upTo: start, pendingMax: 8) {} }
+    }
+
     /// Elects a stale replica of a topic without transactions. The cluster must be healthy.
     func electUncleanly() {
         let workload = cluster.pick([orders, orders, events])
