@@ -196,6 +196,10 @@ struct RecoveryPropertyTests {
                 producerEpoch: 0,
                 timestamp: 1000))
         _ = try history.log.append(&marker, epoch: 1000, origin: .coordinator, now: 1000)
+        if digestLoss == .interruptedCompaction {
+            try history.log.roll(now: 1000)
+            try history.test.append([1], epoch: 1000)
+        }
         try history.checkpoint()
         let data = try history.test.readAll().filter { $0.isTransactional && !$0.isControl }
         func abortedBatches() throws -> [Bool] {
