@@ -6,8 +6,8 @@ internal import ProducerState
 extension PartitionLog {
     /// Returns an integrity scan for the first non-empty segment that starts at or above `offset`. The whole segment
     /// must be below `bound`, the checkpointed recovery point and the durable offset; otherwise the result is nil. The
-    /// active segment therefore qualifies only if it has had no recent appends. Missing records need only be below
-    /// `bound`, and a sealed segment with known damage always qualifies.
+    /// active segment therefore qualifies only if it has had no recent appends. Missing records, and a sealed
+    /// segment with known damage, always qualify.
     public func scan(from offset: Offset, below bound: Offset) -> SegmentIntegrityScan? {
         let limit = min(bound, minCheckpointedRecoveryPoint, durableOffset)
         let segment = segments.first {
@@ -15,10 +15,8 @@ extension PartitionLog {
                 && ($0.size > 0 || $0.isMissing && $0.nextOffset > logStartOffset)
         }
         guard let segment else { return nil }
-        let isRepairable = !segment.damage.isEmpty && segment !== active
-        guard isRepairable || segment.nextOffset <= (segment.isMissing ? bound : limit) else {
-            return nil
-        }
+        let isRepairable = (segment.isMissing || !segment.damage.isEmpty) && segment !== active
+        guard isRepairable || segment.nextOffset <= limit else { return nil }
         return SegmentIntegrityScan(segment, isSealed: segment !== active, epochs: epochs)
     }
 
