@@ -187,6 +187,9 @@ struct LogScanner {
     private mutating func assessMisplaced(
         _ header: RecordBatchHeader, _ claim: LocatedSpan?
     ) throws(LogError) -> Fault {
+        if claim == nil, point.offset >= task.durableEnd, hasTornBaseOffset(header) {
+            return .remainder(.tornWrite)
+        }
         let end = point.position + header.sizeInBytes
         let following = try search.validHeader(at: end)
         let consecutiveEnd = consecutiveEnd(of: header)
@@ -266,6 +269,14 @@ struct LogScanner {
 
     private mutating func correct(_ patch: BatchHeaderRepair.Patch) {
         corrections.append((patch, point.offset))
+    }
+
+    /// Returns true if a sector ends within the base offset of the batch, and the base offset is too low because its
+    /// bytes in that sector are zeros. The batch has a valid CRC if only the later sectors were written.
+    private func hasTornBaseOffset(_ header: RecordBatchHeader) -> Bool {
+        let bytesInSector = Self.sectorBytes - point.position % Self.sectorBytes
+        return header.baseOffset < point.offset
+            && header.baseOffset.rawValue.leadingZeroBitCount >= bytesInSector * 8
     }
 
     /// Returns true if a power failure can explain the invalid batch: the file ends within the batch, or the bytes up
