@@ -122,7 +122,8 @@ enum Fault: String, CaseIterable, Sendable {
         let isScripted = other.timing == .episode || other.timing == .last
         return losses.contains(self) && losses.contains(other)
             || self == .ignoredSync && (isScripted || Self.replicaLosses.contains(other))
-            || self == .restoredController && other == .diskReplacement
+            || [.restoredController, .outdatedQuorumRecovery].contains(self)
+                && other == .diskReplacement
             || self == .remoteIndexLoss && other == .uncleanElection
             || timing == .last && other.timing == .last
     }

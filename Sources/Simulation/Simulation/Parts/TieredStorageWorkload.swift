@@ -83,7 +83,8 @@ final class TieredStorageWorkload: SwarmPart {
     func deleteExpiredRecords() {
         let partition = events.partitions[0]
         let start = invariants.remoteOffsets(of: partition).lowerBound
-        if start > .zero { events.deleteRecords(of: partition, upTo: start, pendingMax: 8) {} }
+        guard start > .zero, let leader = cluster.checker.leadership(of: partition) else { return }
+        events.admin.deleteRecords(of: partition, upTo: start, on: leader.node)
     }
 
     /// Elects a stale replica of a topic without transactions. The cluster must be healthy.
