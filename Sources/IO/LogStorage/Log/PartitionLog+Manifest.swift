@@ -47,7 +47,7 @@ extension PartitionLog {
     }
 
     /// Durably records that the records from `offset` on are unreliable, so that a follower fetches them again.
-    func markUnreliable(from offset: Offset) throws(LogError) {
+    public func markUnreliable(from offset: Offset) throws(LogError) {
         loss = ReplicaHealth.Loss(provenEnd: logEndOffset, refetchOffset: offset).merged(with: loss)
         try local.storeManifestIfPossible(by: .now)
     }

@@ -44,10 +44,14 @@ extension Partition {
     package func beginResync() -> Bool {
         if future?.resync != nil { return true }
         let target = future?.directory ?? directory
-        guard case .follower(let leader) = role, hasSpaceForCopy(in: target),
-            // A resync copies the records above the high watermark from the local log, so they must be intact.
-            log.health.damagedRanges.allSatisfy({ $0.offsets.upperBound <= highWatermark })
-        else { return false }
+        guard case .follower(let leader) = role else { return false }
+        // A resync copies the records above the high watermark from the local log, so they must be intact.
+        if let damaged = log.health.damagedRanges.first(where: {
+            $0.offsets.upperBound > highWatermark
+        }) {
+            return refetch(from: damaged.offsets.lowerBound)
+        }
+        guard hasSpaceForCopy(in: target) else { return false }
         endMove()
         // The cleaner checkpoint of this log must not be applied to the copy.
         log.resetCleanerOffset()
@@ -58,6 +62,20 @@ extension Partition {
                 leader: leader, epoch: assigned.leaderEpoch, end: highWatermark,
                 reader: ReplicaReader(self, replicaManager: replicaManager)))
         return future != nil
+    }
+
+    /// Sets the records from `offset` on aside, and fetches them again. Returns false if this replica may be elected,
+    /// because it must then keep all of its records.
+    private func refetch(from offset: Offset) -> Bool {
+        guard !isElectable else { return false }
+        do throws(LogError) {
+            try log.markUnreliable(from: offset)
+        } catch {
+            storageFailed(error)
+            return false
+        }
+        refetchFromGap()
+        return true
     }
 
     /// Abandons a resync. The replica keeps its current log, and a move to another directory starts again from that
