@@ -76,7 +76,9 @@ private struct JournaledBroker {
 
     func append(_ value: String, to log: PartitionLog) throws {
         var builder = RecordBatchBuilder(RecordBatchBuilder.Options())
-        builder.append(timestamp: 0, key: nil, value: SharedBytes(utf8: value))
+        builder.append(
+            timestamp: Timestamp(log.logEndOffset.rawValue), key: nil,
+            value: SharedBytes(utf8: value))
         var batch = try RecordBatchView(try builder.finish())
         _ = try log.append(&batch, epoch: 0, now: 0)
     }
@@ -95,11 +97,11 @@ private struct JournaledBroker {
     }
 
     /// Replays the journal and opens the log at `path`, as a startup does.
-    func recover(_ path: String = "/data/orders-0") throws -> (
+    func recover(_ path: String = "/data/orders-0", recoveryPoint: Offset = .zero) throws -> (
         log: PartitionLog, journal: JournalRecovery
     ) {
         let journal = try JournalRecovery(of: "/data", among: ["/data", "/other"], on: disk)
-        var history = LogCheckpointState()
+        var history = LogCheckpointState(recoveryPoint: recoveryPoint)
         journal.addEvidence(aboutLogAt: path, to: &history)
         let name = TopicPartition("orders", 0)
         return (
@@ -361,6 +363,19 @@ struct JournalTests {
             try broker.values(in: store.logPath(of: $0))
         }
         #expect(copies == (isLost ? [["first", "second"]] : []))
+    }
+
+    @Test func `replay does not hide the loss of a segment's synced batches`() throws {
+        let broker = try JournaledBroker()
+        for _ in 0..<4 { try broker.write(String(repeating: "x", count: 5_000)) }
+        try broker.log.flush()
+        try broker.write("journaled")
+        // The roll writes an index entry for the journaled batch, at which recovery could start its scan.
+        try broker.log.roll(now: 0)
+        broker.disk.crash(keepEverything: true)
+        try broker.disk.remove("/data/orders-0/00000000000000000000.log")
+        let log = try broker.recover(recoveryPoint: 5).log
+        #expect(log.health.damagedRanges.map(\.offsets) == [0..<5] && log.logEndOffset == 6)
     }
 
     @Test func `replay does not overwrite other valid batches`() throws {

@@ -80,13 +80,28 @@ struct LogReplay {
             if present != batches { restoredPartition = first.source.partition }
             if !isDryRun {
                 try onDisk { () throws(FileError) in
-                    try fileSystem.open(path, .create).write([batches], at: Int64(first.position))
+                    try Self.write(
+                        batches, at: Int64(first.position), toSegment: path, on: fileSystem)
                 }
                 if writtenSegments.last != path { writtenSegments.append(path) }
             }
             end = run.last?.offsets.upperBound
             rest = rest.dropFirst(count)
         }
+    }
+
+    /// Writes batches to a segment file. If the file ends before `position`, it has lost synced bytes, and the write
+    /// fills their place with zeros. This method then removes the offset index, so that recovery reads the whole
+    /// segment and finds the loss.
+    private static func write(
+        _ batches: SharedBytes, at position: Int64, toSegment path: String,
+        on fileSystem: any FileSystem
+    ) throws(FileError) {
+        let file = try fileSystem.open(path, .create)
+        if try file.size() < position {
+            try fileSystem.removeTree(path.dropLast("log".count) + "index")
+        }
+        try file.write([batches], at: position)
     }
 
     /// Returns true if `present` has a valid batch with different records at a position where one of `batches` starts.
