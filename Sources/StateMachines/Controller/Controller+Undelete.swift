@@ -195,9 +195,14 @@ extension MetadataDraft {
         for config in layout.configs {
             append(.config(ConfigRecord(.topic, name, config.name, config.value)))
         }
+        // Only the broker knows which of its directories has a restored log. That directory may have gone offline.
+        let withSeveralDirectories = Set(
+            layout.brokers.filter { $0.directories.count > 1 }.map { BrokerID($0.brokerID) })
         for (index, (previous, election)) in zip(layout.partitions, elections).enumerated() {
             let replicas = previous.replicas.map { BrokerID($0) }
-            let directories = replicas.map { defaultDirectory(on: $0) }
+            let directories = replicas.map {
+                withSeveralDirectories.contains($0) ? .unassigned : defaultDirectory(on: $0)
+            }
             var partition = PartitionImage(
                 replicas: replicas, directories: directories, isr: election.isr,
                 leader: election.leader)

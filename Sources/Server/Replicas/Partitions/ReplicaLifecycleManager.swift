@@ -100,8 +100,7 @@ package final class ReplicaLifecycleManager {
     /// controller needs it to move leadership away from a failed directory (KIP-858).
     func reportDirectory(of partition: Partition) {
         let directory = partition.directory
-        guard context.image.metadataVersion.hasDirectories, !directory.isOffline,
-            !partition.isUnconfirmed,
+        guard context.image.metadataVersion.hasDirectories, !partition.isUnconfirmed,
             let state = context.image.partition(partition.key)
         else { return }
         guard state.directory(on: context.nodeID) != directory.id else {
