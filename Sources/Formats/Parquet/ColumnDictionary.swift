@@ -1,3 +1,5 @@
+internal import Bytes
+
 /// The distinct values of a column chunk, in the order of their first occurrence.
 ///
 /// The hash table refers to the bytes of the dictionary page, so a value is stored once and needs no allocation.
@@ -40,9 +42,8 @@ struct ColumnDictionary {
 
     /// Returns the slot that holds `value`, or else the free slot for it. Returns nil after too many collisions.
     private func slot(for value: ArraySlice<UInt8>) -> Int? {
-        // The hash function is FNV-1a. The last multiplication spreads the final byte into the upper bits.
-        var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        for byte in value { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
+        // The multiplication spreads the final byte into the upper bits.
+        let hash = FNV1a(of: value).value
         let first = Int(((hash ^ hash >> 32) &* 0x9E37_79B9_7F4A_7C15) >> 40)
         for probe in 0..<Self.probesMax {
             let slot = (first + probe) & (slots.count - 1)

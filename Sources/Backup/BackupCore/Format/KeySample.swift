@@ -78,9 +78,9 @@ struct KeySample: Equatable, Sendable {
 
     /// Returns the 64-bit FNV-1a hash of a key.
     private static func hash(_ key: SharedBytes) -> UInt64 {
-        var hash: UInt64 = 0xCBF2_9CE4_8422_2325
-        for index in 0..<key.count { hash = (hash ^ UInt64(key[index])) &* 0x100_0000_01B3 }
-        return hash
+        var hash = FNV1a()
+        for index in 0..<key.count { hash.combine(UInt64(key[index])) }
+        return hash.value
     }
 
     /// Returns true if this copy lacks a value of an earlier copy that neither compaction nor retention can have

@@ -1,3 +1,4 @@
+internal import Bytes
 package import InternalRecords
 internal import Metadata
 package import Model
@@ -241,9 +242,6 @@ extension ClusterMirrorChange.Acl {
             UInt8.init(bitPattern:))
         // UTF-8 never contains the byte 0xff, so that byte separates the names.
         for name in [resourceName, principal, host] { bytes += Array(name.text.utf8) + [0xff] }
-        let hash = bytes.reduce(0xcbf2_9ce4_8422_2325 as UInt64) {
-            ($0 ^ UInt64($1)) &* 0x100_0000_01b3
-        }
-        return Int64(bitPattern: hash)
+        return Int64(bitPattern: FNV1a(of: bytes).value)
     }
 }

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
@@ -142,14 +143,14 @@ final class MySQLCatalog {
             return ""
         }
         // This is the FNV-1a hash function.
-        var hash: UInt64 = 0xCBF2_9CE4_8422_2325
+        var hash = FNV1a()
         for grant in rows.map({ $0[0] }).sorted() {
             for word in grant.split(separator: " ") {
                 if word == "IDENTIFIED" { break }
-                for byte in word.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01B3 }
+                hash.combine(bytes: word.utf8)
             }
         }
-        return String(hash, radix: 16)
+        return String(hash.value, radix: 16)
     }
 
     // MARK: Tables

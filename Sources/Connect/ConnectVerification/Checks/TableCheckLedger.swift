@@ -1,3 +1,5 @@
+internal import Bytes
+
 /// The state machine that records which captured tables are verified, and decides which tables need a *check*, which is
 /// a comparison of the table with its topic (decision 0375). All times are in milliseconds since 1970.
 ///
@@ -188,12 +190,9 @@ package struct TableCheckLedger: Sendable {
         version += 1
     }
 
-    /// Returns a short hash of a text that is the same in all processes. The hash function is FNV-1a.
+    /// Returns a short hash of a text that is the same in all processes.
     package static func digest(of text: String) -> String {
-        let hash = text.utf8.reduce(0xCBF2_9CE4_8422_2325 as UInt64) {
-            ($0 ^ UInt64($1)) &* 0x100_0000_01B3
-        }
-        return String(hash, radix: 36)
+        String(FNV1a(of: text.utf8).value, radix: 36)
     }
 }
 

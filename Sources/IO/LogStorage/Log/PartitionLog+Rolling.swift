@@ -1,3 +1,4 @@
+internal import Bytes
 public import Model
 internal import Ports
 internal import Records
@@ -38,11 +39,9 @@ extension PartitionLog {
         let age = min(configuration.segmentAge, limit).inMilliseconds
         let jitter = min(configuration.segmentJitter.inMilliseconds, age)
         guard jitter > 0 else { return age }
-        var seed = UInt64(bitPattern: segment.baseOffset.rawValue)
-        for byte in partition.description.utf8 {
-            seed = (seed ^ UInt64(byte)) &* 0x0000_0100_0000_01b3
-        }
-        var generator = PRNG(seed: seed)
+        var hash = FNV1a(seed: UInt64(bitPattern: segment.baseOffset.rawValue))
+        hash.combine(bytes: partition.description.utf8)
+        var generator = PRNG(seed: hash.value)
         return age - Int64(generator.next() % UInt64(jitter))
     }
 

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import InternalRecords
 internal import Metadata
 internal import Model
@@ -105,10 +106,10 @@ extension ConsumerGroup {
 
     /// Returns an FNV-1a hash of the subscribed topics' names, IDs, partition counts and racks.
     func hash(of image: MetadataImage) -> Int64 {
-        var hash: UInt64 = 0xcbf2_9ce4_8422_2325
+        var hash = FNV1a()
         func mix(_ text: String) {
-            for byte in text.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01b3 }
-            hash = (hash ^ 0xff) &* 0x100_0000_01b3
+            hash.combine(bytes: text.utf8)
+            hash.combine(0xff)
         }
         for topic in assignableTopics(in: image) {
             mix(topic.name.text)
@@ -116,6 +117,6 @@ extension ConsumerGroup {
             mix(String(topic.partitionCount))
             for racks in topic.racks { mix(racks.sorted().joined(separator: ",")) }
         }
-        return Int64(bitPattern: hash)
+        return Int64(bitPattern: hash.value)
     }
 }

@@ -1,3 +1,4 @@
+internal import Bytes
 internal import InternalRecords
 internal import Metadata
 internal import Model
@@ -56,14 +57,15 @@ struct ShareGroup: ModernGroup {
 
     /// Returns an FNV-1a hash of the topic IDs and partition numbers in `assignable`.
     func hash(of assignable: PartitionSet) -> Int64 {
-        var hash: UInt64 = 0xcbf2_9ce4_8422_2325
-        func mix(_ number: UInt64) { hash = (hash ^ number) &* 0x100_0000_01b3 }
+        var hash = FNV1a()
         for topic in assignable.sortedByTopic {
-            mix(topic.id.uuid.high)
-            mix(topic.id.uuid.low)
-            for partition in topic.partitions { mix(UInt64(UInt32(bitPattern: partition))) }
+            hash.combine(topic.id.uuid.high)
+            hash.combine(topic.id.uuid.low)
+            for partition in topic.partitions {
+                hash.combine(UInt64(UInt32(bitPattern: partition)))
+            }
         }
-        return Int64(bitPattern: hash)
+        return Int64(bitPattern: hash.value)
     }
 
     /// Returns a copy of the member with the target epoch and target assignment. Topics that the member no longer

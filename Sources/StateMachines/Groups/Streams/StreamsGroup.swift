@@ -70,15 +70,14 @@ struct StreamsGroup: ReconcilingGroup {
 
     /// Returns an FNV-1a hash of the names, IDs and partition counts of the topology's topics.
     func hash(of image: MetadataImage) -> Int64 {
-        var hash: UInt64 = 0xcbf2_9ce4_8422_2325
-        func mix(_ number: UInt64) { hash = (hash ^ number) &* 0x100_0000_01b3 }
+        var hash = FNV1a()
         for topic in topics.sorted().compactMap({ image.topic(named: $0) }) {
-            for byte in topic.name.utf8 { mix(UInt64(byte)) }
-            mix(topic.id.uuid.high)
-            mix(topic.id.uuid.low)
-            mix(UInt64(topic.partitionCount))
+            hash.combine(bytes: topic.name.utf8)
+            hash.combine(topic.id.uuid.high)
+            hash.combine(topic.id.uuid.low)
+            hash.combine(UInt64(topic.partitionCount))
         }
-        return Int64(bitPattern: hash)
+        return Int64(bitPattern: hash.value)
     }
 
     /// The tasks that read a partition of a topic.

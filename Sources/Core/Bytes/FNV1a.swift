@@ -1,0 +1,25 @@
+/// The 64-bit FNV-1a hash function. Unlike `Hasher`, it returns the same value in every process, so the value may be
+/// stored. It is not a cryptographic hash.
+public struct FNV1a: Sendable {
+    /// The hash of the words that were combined so far.
+    public var value: UInt64
+
+    /// Creates a hash that starts with `seed`. The default is the standard offset basis.
+    @inlinable public init(seed: UInt64 = 0xcbf2_9ce4_8422_2325) { value = seed }
+
+    /// Creates the hash of `bytes`.
+    @inlinable public init(of bytes: some Sequence<UInt8>) {
+        self.init()
+        combine(bytes: bytes)
+    }
+
+    /// Combines a whole word with the hash in one step.
+    @inlinable public mutating func combine(_ word: UInt64) {
+        value = (value ^ word) &* 0x100_0000_01b3
+    }
+
+    /// Combines each byte with the hash.
+    @inlinable public mutating func combine(bytes: some Sequence<UInt8>) {
+        for byte in bytes { combine(UInt64(byte)) }
+    }
+}
