@@ -14,10 +14,8 @@ extension Controller {
     /// gap skips the IDs of the source cluster's producers whose records the mirror has not copied.
     static let failoverProducerIDMargin: Int64 = 1_000_000_000
     /// The mirrored producer IDs that a failover skips. A client of the source can choose a higher ID. Skipping that ID
-    /// would move this cluster's IDs into the range from `selfAssignedProducerIDs` on.
+    /// would move this cluster's IDs into the range from `ProducerID.firstSelfAssigned` on.
     private static let skippedProducerIDs: Range<Int64> = 0..<1 << 61
-    /// The first producer ID of the range that mirrors and backups ignore, because no controller assigns it.
-    private static let selfAssignedProducerIDs: Int64 = 1 << 62
     /// The highest leader epoch that a change may request, so that later elections cannot overflow the epoch.
     private static let mirroredEpochMax = Int32.max - 1_000_000
 
@@ -119,7 +117,7 @@ extension Controller {
                     draft.reserveProducerIDs(upTo: state.maxProducerID)
                 } else if state.maxProducerID >= 0 {
                     // This cluster may assign any mirrored ID later, so the leaders must reset their producer state.
-                    state.firstUnassignedProducerID = Self.selfAssignedProducerIDs
+                    state.firstUnassignedProducerID = ProducerID.firstSelfAssigned.rawValue
                 }
             }
         }

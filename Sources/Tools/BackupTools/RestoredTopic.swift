@@ -13,8 +13,6 @@ struct RestoredTopic {
     /// The size limit of a batch while the topic is being filled, which must hold the topic's largest record.
     private static let recordBytesMax: Int64 = 64 << 20
     private static let sizeLimitKey = "max.message.bytes"
-    /// The first producer ID of restores. No controller allocates IDs in this range.
-    private static let firstProducerID: Int64 = 1 << 62
 
     let name: Identifier
     let target: Identifier
@@ -66,7 +64,9 @@ struct RestoredTopic {
         point.time.rawValue &+ (partitions.map(\.id).min()?.rawValue ?? 0)
     }
 
-    var producerID: ProducerID { ProducerID(Self.firstProducerID | identity & (1 << 48 - 1)) }
+    var producerID: ProducerID {
+        ProducerID(ProducerID.firstSelfAssigned.rawValue | identity & (1 << 48 - 1))
+    }
 
     private var sizeLimit: String { String(Self.recordBytesMax + identity % 1_000_000) }
 

@@ -169,7 +169,7 @@ struct MirrorFailoverTests {
         throws
     {
         var fixture = try withCut()
-        let highest = BackupState.selfAssignedProducerIDs.rawValue - 5
+        let highest = ProducerID.firstSelfAssigned.rawValue - 5
         try fixture.submit(fixture.cut(at: 20, maxProducerID: highest))
         try fixture.run(.stop)
         let limit = try fixture.topic().state.firstUnassignedProducerID

@@ -63,7 +63,7 @@ final class ReplicaCopy: CopyTarget {
             }
             end.maxProducerID =
                 producers.sortedEntries.last {
-                    $0.producerID < BackupState.selfAssignedProducerIDs
+                    $0.producerID < ProducerID.firstSelfAssigned
                 }?.producerID
                 ?? .none
             end.hasTransactions =

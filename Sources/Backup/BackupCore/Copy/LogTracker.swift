@@ -214,7 +214,7 @@ package struct LogTracker {
                     read.dataEnd = batch.nextOffset
                     read.hasTransactions = read.hasTransactions || batch.isTransactional
                 }
-                if batch.producerID < BackupState.selfAssignedProducerIDs {
+                if batch.producerID < ProducerID.firstSelfAssigned {
                     read.maxProducerID = max(read.maxProducerID, batch.producerID)
                 } else {
                     read.hasSelfAssignedProducer = true

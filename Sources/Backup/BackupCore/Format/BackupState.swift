@@ -6,10 +6,6 @@ package import Model
 ///
 /// After an object that has a restore point, the state describes the cluster at that point.
 package struct BackupState: Equatable, Sendable {
-    /// The first producer ID of a range that no controller allocates. The schema registry chooses its own producer IDs
-    /// from this range.
-    package static let selfAssignedProducerIDs = ProducerID(1 << 62)
-
     package internal(set) var logs: [LogID: ArchivedLog] = [:]
     package internal(set) var cuts: [LogID: LogCut] = [:]
     package internal(set) var groupOffsets: [GroupPartition: GroupOffset] = [:]
@@ -19,7 +15,7 @@ package struct BackupState: Equatable, Sendable {
     package internal(set) var omissions: [String] = []
     /// The number of partitions of `__consumer_offsets`, or 0 if the backup cannot read that topic.
     var offsetsPartitionCount = 0
-    /// The highest producer ID in any copied batch, below `selfAssignedProducerIDs`.
+    /// The highest producer ID in any copied batch, below `ProducerID.firstSelfAssigned`.
     var maxProducerID = ProducerID.none
     var progress: [LogID: LogProgress] = [:]
     /// The last copied batch of each log.
