@@ -67,6 +67,11 @@ final class OnDiskLogView {
         segments.last { !$0.fingerprints.isEmpty }?.fingerprints.last?.nextOffset ?? .zero
     }
 
+    /// True if the last segment has bytes that cannot be parsed. These bytes may hide further batches.
+    var endsInCorruptBytes: Bool {
+        segments.last.map { $0.ends.last ?? 0 < $0.file.content.size } ?? false
+    }
+
     /// The end offset of the last segment. It exceeds `end` if compaction removed the trailing batches.
     var compactedEnd: Offset {
         max(

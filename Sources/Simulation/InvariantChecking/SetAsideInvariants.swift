@@ -37,6 +37,7 @@ final class SetAsideInvariants {
             let log = disks.log(
                 of: incarnation.node, in: "\(store)/\(entry)/\(status.partition)", .durable)
             return log?.fingerprints(in: startupEnd - 1..<startupEnd).isEmpty == false
+                || log?.endsInCorruptBytes == true
         }
         guard !isKept else { return }
         violationLog.report(
