@@ -178,9 +178,21 @@ public final class Workload {
         for (workload, last) in zip(workloads, readers) {
             workload.reader?.close()
             workload.rereader?.close()
-            workload.history.verify(last.records)
+            workload.history.verify(workload.retainedRecords(among: last.records))
             last.close()
         }
         return readers
+    }
+
+    /// Returns the records without those that retention has deleted. Retention can overtake a consumer, which then
+    /// skips some of the deleted records.
+    private func retainedRecords(among read: [TopicPartition: [(offset: Offset, text: String)]])
+        -> [TopicPartition: [(offset: Offset, text: String)]]
+    {
+        guard history.allowsRetention else { return read }
+        return read.reduce(into: [:]) { retained, entry in
+            let start = cluster.checker.highestStart(of: entry.key)
+            retained[entry.key] = entry.value.filter { $0.offset >= start }
+        }
     }
 }

@@ -198,7 +198,9 @@ final class TieredStorageWorkload: SwarmPart {
         guard cluster.waitUntil("a config has changed", { orders.admin.isIdle }) else { return }
         for workload in workloads { invariants.release(workload.topic) }
         if let leader = cluster.checker.leadership(of: orders.partitions[0]) {
-            cluster[Int(leader.node.rawValue)].kill()
+            // After the disk of a controller was replaced, the quorum needs both other controllers.
+            let node = cluster[Int(leader.node.rawValue)]
+            if !node.role.isController || !selection.has(.diskReplacement) { node.kill() }
         }
         orders.admin.deleteTopic(orders.topic)
         orders.admin.deleteTopic(payments.topic)
