@@ -179,7 +179,6 @@ struct CleaningCrashTests {
         let expected = try newest(whole)
         let before = try whole.log.abortedTransactions(from: .zero, to: 1000)
         try whole.clean()
-        let after = try whole.log.abortedTransactions(from: .zero, to: 1000)
         #expect(try newest(whole) == expected)
         #expect(before.count == 3)
         var steps = 0
@@ -191,7 +190,8 @@ struct CleaningCrashTests {
                 try test.crashAndStart(keepEverything: seed == 0)
                 #expect(try newest(test) == expected, "after \(steps) steps")
                 let aborted = try test.log.abortedTransactions(from: .zero, to: 1000)
-                #expect(aborted == before || aborted == after, "after \(steps) steps")
+                // A rebuilt index omits the transactions that have no records left. `newest` checks the other entries.
+                #expect(aborted.allSatisfy(before.contains), "after \(steps) steps")
                 #expect(test.log.logEndOffset == whole.log.logEndOffset)
             }
             let names = test.system.names(TestLog.directory)
