@@ -12,6 +12,7 @@ import subprocess
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 
 from support import TEST_PROGRAMS
+from support.cluster import run
 from support.console.console_client import ConsoleClient
 from support.storage.missing_segments import SIZE, MissingSegmentsCase, remove_with_indexes, segments
 from support.storage.set_aside import MIB, NO_CHECKPOINTS, batches, data, read, restart, value, wait, write
@@ -256,7 +257,8 @@ class OneReplica(MissingSegmentsCase):
         for _ in range(2):
             node.start()
             self.assertEqual(node.process.wait(90), 1)
-        subprocess.run(re.findall(r"\((rm .*?)\)", node.tail(5))[-1], shell=True, check=True)
+        command = re.findall(r"run `martlet (.*?)`", node.tail(5))[-1].replace("FILE", node.config)
+        run(*command.split(), "--yes")
         restart(node)
 
     def test_a_running_node_detects_deleted_active_segments_before_the_next_retention_check(self):

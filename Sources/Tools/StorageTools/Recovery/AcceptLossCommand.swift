@@ -11,7 +11,7 @@ struct AcceptLossCommand {
     /// The flags of the `storage` tool that only this command accepts.
     static let flags = [
         Flag(
-            "partition", .value("topic-number"),
+            "partition", .values("topic-number"),
             "With accept-loss: the partition, such as orders-0."
         )
         .restricted(to: "accept-loss")
