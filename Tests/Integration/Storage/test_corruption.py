@@ -437,7 +437,12 @@ class Corruption(unittest.TestCase):
             self.assertEqual(node.process.wait(20), 1)
             self.assertIn(f"{path} is corrupt at byte", node.tail(5))
             self.assertEqual(os.path.getsize(path), len(whole))
-        command = re.search(r"run `martlet (.*?)`", node.tail(5)).group(1).replace("FILE", node.config).split()
+        command = (
+            re.search(r"martlet (storage recover-quorum .*-loss)", node.tail(5))
+            .group(1)
+            .replace("FILE", node.config)
+            .split()
+        )
         topics = ("topics", "--bootstrap-server", self.cluster.bootstrap, "--list")
         # Restore a backup whose last write is torn. The present manifest shows that this write was synced.
         manifest = os.path.join(directory, ".martlet_manifest.deleted")

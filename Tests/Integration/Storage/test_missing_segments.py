@@ -257,7 +257,7 @@ class OneReplica(MissingSegmentsCase):
         for _ in range(2):
             node.start()
             self.assertEqual(node.process.wait(90), 1)
-        command = re.findall(r"run `martlet (.*?)`", node.tail(5))[-1].replace("FILE", node.config)
+        command = re.findall(r"martlet (storage recover-quorum .*-loss)", node.tail(5))[-1].replace("FILE", node.config)
         run(*command.split(), "--yes")
         restart(node)
 

@@ -349,8 +349,8 @@ struct DiskCorruptionTests {
         fixture.finish()
     }
 
-    /// With a single controller, no other node has a copy of the records after the corrupt batch. The test also checks
-    /// the manual truncation that the error message recommends if there is no backup.
+    /// With a single controller, no other node has a copy of the records after the corrupt batch. A process test runs
+    /// the command that the error message recommends.
     @Test(arguments: [false, true])
     func `a single controller refuses to start with a corrupt metadata log`(
         keepsVotersInLog: Bool
@@ -372,15 +372,7 @@ struct DiskCorruptionTests {
             #expect(node.failure?.contains("\(metadataSegment) is corrupt at byte") == true)
             #expect(node.disk.bytes(of: metadataSegment) == damaged)
         }
-        let words = try #require(node.failure?.split(separator: " "))
-        let size = try #require(words.firstIndex(of: "-s").flatMap { Int(words[$0 + 1]) })
-        #expect(size <= whole.count / 2)
-        cluster.checker.exempt(node.id)
-        let manifest = try #require(words.firstIndex(of: "hidden").map { words[$0 + 2] })
-        node.disk.resize(metadataSegment, to: size)
-        node.disk.remove("/data/__cluster_metadata-0/\(manifest)")
-        node.start()
-        #expect(cluster.waitUntilAllServing(within: .seconds(10)))
+        #expect(node.failure?.contains("recover-quorum -c FILE --allow-data-loss") == true)
     }
 
     @Test

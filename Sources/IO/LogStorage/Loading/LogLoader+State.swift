@@ -148,7 +148,7 @@ extension LogLoader {
             let entries = try segment.transactionIndex.transactions()
             guard let claims = findings[segment.baseOffset]?.task.claims, claims.end.position > 0
             else {
-                // No digest describes this index, because the manifest was lost or a crash has interrupted a compaction.
+                // This index has no digest, because the manifest was lost or a crash has interrupted a compaction.
                 // Only the first startup after Apache Kafka trusts the index, so that it need not read the whole log.
                 return hadManifest && canRebuildIndex(of: segment)
                     || entries.count < legacy.abortedCount(inSegmentAt: segment.baseOffset)

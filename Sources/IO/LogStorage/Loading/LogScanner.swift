@@ -250,8 +250,8 @@ struct LogScanner {
         return .remainder(isTorn ? .tornWrite : .corrupt)
     }
 
-    /// Returns the offset at which the corrupt batch at the current position ends: at the next segment, or at the offset
-    /// in its header. Returns nil if the batch does not fill the rest of the file, or if that offset is unknown.
+    /// Returns the offset at which the corrupt batch at the current position ends: at the next segment, or at the
+    /// offset in its header. Returns nil if the batch does not fill the rest of the file, or if that offset is unknown.
     private func endOfLastBatch(_ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?)
         throws(LogError) -> Offset?
     {

@@ -1,5 +1,6 @@
 internal import Bytes
 internal import Configuration
+internal import Health
 package import LogStorage
 internal import Model
 internal import Ports
@@ -21,8 +22,8 @@ package enum MetadataStoreError: Error, CustomStringConvertible {
             "\(path) is corrupt: \(cause). If the other controllers are healthy, move the directory "
                 + "away and format this node again. It then fetches the metadata from them."
         case .lostRecords(let damage):
-            "\(damage). No other controller has these records. Restore the directory from a backup. To continue "
-                + "without the records instead, run `martlet storage recover-quorum -c FILE --allow-data-loss`."
+            "\(damage). No other controller has these records. Restore the directory from a backup. "
+                + "\(Remedy.acceptMetadataLoss)"
         case .tooNew(let path, let unsupportedFeature):
             "\(path) was written by a newer version: \(unsupportedFeature). Start this node with that version."
         }

@@ -98,7 +98,11 @@ final class HealthOracle {
                 $0.partitions.contains(partition) && !$0.isOf(.writesFailing, .readsFailing)
             }
         case .writes, .reads:
-            let hosts = Set(partitions.flatMap { cluster.checker.inSync($0) })
+            var hosts = Set(partitions.flatMap { cluster.checker.inSync($0) })
+            // A consumer may still fetch from an isolated follower that has not learned of its removal from the ISR.
+            if case .reads = outage, cluster.plan.fetchesFromFollowers {
+                hosts.formUnion(cluster.brokers.map(\.id))
+            }
             return report.problems.contains {
                 $0.severity == .error && $0.narrowed(to: Set(partitions), on: hosts) != nil
             }

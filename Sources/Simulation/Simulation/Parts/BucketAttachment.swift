@@ -9,7 +9,8 @@ internal import SimulatedIO
 /// The new cluster has its own virtual time and a copy of the bucket, so the original cluster is not affected. This
 /// type sends the requests that `martlet tiered-storage attach` sends.
 final class BucketAttachment {
-    /// The first leader epoch of the attached topics. It exceeds every epoch of the original cluster, even after a quorum recovery.
+    /// The first leader epoch of the attached topics. It exceeds every epoch of the original cluster, even after a
+    /// quorum recovery.
     private static let leaderEpoch = LeaderEpoch(1_000_000)
 
     private let original: TieredCluster

@@ -26,6 +26,11 @@ extension Remedy {
             + "plan a recovery; for a broker's copy, add --from with its log directory",
         run: "martlet storage recover-quorum -c FILE --dry-run")
 
+    package static let acceptMetadataLoss = discarding(
+        "the metadata changes after the damage",
+        "if no backup exists, recover the quorum from the remaining records",
+        run: "martlet storage recover-quorum -c FILE --allow-data-loss")
+
     package static let checkRolledBackMetadata = keepingData(
         "start the other controllers, which have the newer metadata; if this node is the only controller, check "
             + "the topics, their configs and the ACLs for lost changes")
