@@ -22,6 +22,10 @@ RUN_ELSEWHERE = {
     "martlet verify": ("Tools/test_tools.py", 'self.tool("verify"'),
     "martlet storage replay-journal": ("Storage/test_power_loss.py", 'run("storage", "replay-journal"'),
     "martlet cluster-mirrors --delete": ("Remedies/test_mirror_remedies.py", 'self.mirror.tool, "--delete"'),
+    "martlet storage recover-quorum -c FILE --allow-data-loss": (
+        "Storage/test_corruption.py",
+        "storage recover-quorum",
+    ),
 }
 
 
