@@ -3,6 +3,7 @@
 @testable import RequestDispatch
 import LogStorage
 import Model
+import Replication
 import TestSupport
 import Testing
 import WireMessages
@@ -98,5 +99,20 @@ struct TruncatedFollowerTests {
         #expect(replica.partition.highWatermark == 3)
         fetcher.handleResponse(.success(empty), to: 2)
         #expect(replica.partition.highWatermark == 4)
+    }
+
+    @Test(arguments: 0..<4)
+    func `a follower's offsets match its log if the disk fills up during a restart of the log`(
+        writes: Int
+    ) throws {
+        let replica = try VirtualReplica(3)
+        replica.lead(by: 2, in: 1)
+        replica.disk.writesUntilFull = writes
+        do throws(LogError) {
+            try replica.partition.truncateFullyAndStart(at: 80)
+        } catch {
+            #expect(error.isNoSpace)
+        }
+        #expect(replica.partition.follower?.logEnd == replica.partition.log.logEndOffset)
     }
 }

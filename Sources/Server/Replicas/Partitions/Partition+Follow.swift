@@ -91,13 +91,15 @@ extension Partition {
     }
 
     func restartLog(at offset: Offset, movingSegmentsTo destination: String?) throws(LogError) {
+        defer { updateIfLogRestarted(at: offset) }
         try log.truncateFully(
             andStartAt: offset, now: context.loop.wallTime, movingSegmentsTo: destination)
-        logRestarted(at: offset)
     }
 
-    /// Updates the replica after its log was emptied and continues at `offset`.
-    func logRestarted(at offset: Offset) {
+    /// Updates the replica if its log was emptied and continues at `offset`. Call this method even if the restart has
+    /// failed, because the disk can fill up after the log's offsets have changed.
+    func updateIfLogRestarted(at offset: Offset) {
+        guard log.logStartOffset == offset, log.logEndOffset == offset else { return }
         truncationClassifier.truncated(to: offset)
         corruptRanges = []
         if role == .idle { roleState = .idle(highWatermark: offset) }

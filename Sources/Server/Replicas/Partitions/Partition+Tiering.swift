@@ -170,8 +170,7 @@ extension Partition {
             context.node.log.info(
                 "restartedFromTieredStorage",
                 ["partition": name, "from": log.logEndOffset.rawValue, "to": offset.rawValue])
-            // The follower's offsets must match the log even if the disk fills up after the truncation.
-            defer { if log.logEndOffset == offset { logRestarted(at: offset) } }
+            defer { updateIfLogRestarted(at: offset) }
             try log.restart(
                 from: state, remoteStart: leaderStart, now: context.loop.wallTime,
                 movingSegmentsTo: destination)
