@@ -41,6 +41,9 @@ extension Partition {
     /// Rebuilds the log, fetching the section that may have been compacted from the leader. Fetching only the corrupt
     /// range could resurrect deleted keys, because each replica compacts independently. If the replica is being moved,
     /// the new log is built in the target directory. Returns false if the resync cannot start now.
+    ///
+    /// If a damaged range ends above the high watermark, this method instead truncates the log before that range, so
+    /// that the follower fetches the records again.
     package func beginResync() -> Bool {
         if future?.resync != nil { return true }
         let target = future?.directory ?? directory
@@ -74,6 +77,8 @@ extension Partition {
             storageFailed(error)
             return false
         }
+        // The truncation does not remove the damaged ranges below `offset`, so their repair must start again.
+        markAllUnrepaired()
         refetchFromGap()
         return true
     }
