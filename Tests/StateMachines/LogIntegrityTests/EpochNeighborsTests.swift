@@ -25,6 +25,8 @@ struct EpochNeighborsTests {
         let table: [([Int32], [Int: Verdict])] = [
             ([-1, 0, 0, 2, 7], [:]),
             ([1, 1, 9, 1, 1], [2: .corrupt(original: 1)]),
+            ([.min + 1, 1], [0: .corrupt(original: 1)]),
+            ([.min + 1], [0: .corrupt(original: -1)]),
             ([9, 1, 1], [0: .corrupt(original: 1)]),
             ([1, 10, 2, 2], [1: .corrupt(original: 2)]),
             ([1, 3, 1, 3], [2: .corrupt(original: 3)]),

@@ -34,6 +34,7 @@ public struct EpochNeighbors: Sendable {
         if let previous, epoch < previous {
             return next ?? previous >= previous ? corrupt(epoch) : .stale
         }
+        guard epoch >= .none else { return corrupt(epoch) }
         guard let next, next != epoch else { return .plausible }
         if next > epoch {
             // Without a preceding batch, only the checkpoint can reveal a lowered epoch.
@@ -50,6 +51,8 @@ public struct EpochNeighbors: Sendable {
             (other.rawValue ^ epoch.rawValue).nonzeroBitCount
         }
         let candidates = [previous, following.first].compactMap { $0 }
-        return .corrupt(original: candidates.min { distance(to: $0) < distance(to: $1) } ?? epoch)
+        return .corrupt(
+            original: candidates.min { distance(to: $0) < distance(to: $1) } ?? checkpointed
+                ?? .none)
     }
 }
