@@ -167,6 +167,10 @@ struct QuorumRecoveryPlan {
             lines.append(
                 "  An incomplete write of \(source.tornBytes) bytes at the end of the log.")
         }
+        if let damage = own.damage, sourcePath != node.metadataDirectory {
+            lines.append(
+                "  Any newer metadata in this node's own log, which is damaged: \(damage).")
+        }
         if own.position > source.position {
             lines.append(
                 "  This node's own metadata, which ends at epoch \(own.position.epoch.rawValue), offset "
