@@ -28,8 +28,11 @@ extension LogLoader {
             return try log.truncateFully(andStartAt: log.logStartOffset, now: now)
         }
         try restoreOffsets(evidence, recoveryPoint: recoveryPoint)
-        let hadManifest = evidence.manifest != nil || log.recoveryReport.manifestDamage != nil
-        try restoreProducers(examined, from: tailStart, hadManifest: hadManifest, legacy)
+        // The first startup after Apache Kafka trusts the transaction indexes, so that it need not read the whole log.
+        let verifiesUnclaimedIndexes =
+            evidence.manifest != nil || log.recoveryReport.manifestDamage != nil
+        try restoreProducers(
+            examined, from: tailStart, verifiesUnclaimedIndexes: verifiesUnclaimedIndexes, legacy)
         try storeManifest(replacing: evidence.manifest)
     }
 
@@ -128,7 +131,8 @@ extension LogLoader {
     // MARK: Producers and transaction indexes
 
     private func restoreProducers(
-        _ examined: [Examined], from tailStart: Offset, hadManifest: Bool, _ legacy: LegacyMarkers
+        _ examined: [Examined], from tailStart: Offset, verifiesUnclaimedIndexes: Bool,
+        _ legacy: LegacyMarkers
     ) throws(LogError) {
         guard log.configuration.tracksProducers else { return }
         let findings = Dictionary(
@@ -148,9 +152,9 @@ extension LogLoader {
             let entries = try segment.transactionIndex.transactions()
             guard let claims = findings[segment.baseOffset]?.task.claims, claims.end.position > 0
             else {
-                // This index has no digest, because the manifest was lost or a crash has interrupted a compaction.
-                // Only the first startup after Apache Kafka trusts the index, so that it need not read the whole log.
-                return hadManifest && canRebuildIndex(of: segment)
+                // The manifest does not claim this segment, for example after a loss of the manifest or after an
+                // interrupted compaction. Only the batches can then confirm the index.
+                return verifiesUnclaimedIndexes && canRebuildIndex(of: segment)
                     || entries.count < legacy.abortedCount(inSegmentAt: segment.baseOffset)
             }
             let claimed = entries.prefix { $0.lastOffset < claims.end.offset }
