@@ -236,7 +236,12 @@ final class PartitionInvariants {
         _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
         _ track: PartitionCheckState
     ) {
-        guard let log = disks.log(of: incarnation.node, track.name, .visible) else { return }
+        // A leader that has lost segments can commit records before it has fetched them again from a follower.
+        let intactFollower = status.inSyncReplicas.first {
+            track.exempted.contains(incarnation.node) && !track.isExempt($0)
+        }
+        guard let log = disks.log(of: intactFollower ?? incarnation.node, track.name, .visible)
+        else { return }
         if (track.committed.end.next...status.highWatermark).contains(status.logStartOffset) {
             track.committed.unseenEnd = status.logStartOffset
             checkStart(status, incarnation, track)
