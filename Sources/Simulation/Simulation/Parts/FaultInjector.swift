@@ -165,7 +165,8 @@ final class FaultInjector {
     @discardableResult
     func injectDiskFault(_ fault: Fault, of node: SimulatedNode) -> Bool {
         if fault == .ignoredSync {
-            guard replaced == nil else { return false }
+            // A stopped node may have records that are only in its journal, which the checker would then ignore.
+            guard replaced == nil, node.isRunning else { return false }
             nodesIgnoringFsync.insert(node.id)
             // Cancel any scheduled power loss, which could otherwise trigger after the disk starts ignoring fsync.
             node.disk.cancelPowerFailure()

@@ -119,6 +119,7 @@ final class TieredStorageWorkload: SwarmPart {
     func isDone() -> Bool { workloads.allSatisfy(\.isIdle) && producers.allSatisfy(\.isDone) }
 
     func verify() {
+        if selection.has(.manifestDamage) { deleteExpiredRecords() }
         let isUploaded = cluster.expect(.clusterRecovers, "a replica keeps its uploaded segments") {
             orders.partitions.allSatisfy { hasAppliedLocalRetention($0) }
         }
