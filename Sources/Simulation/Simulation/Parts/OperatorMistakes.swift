@@ -114,7 +114,8 @@ final class OperatorMistakes: SwarmPart {
         case 1: restartController()
         default: restart(original)
         }
-        awaitRecovery()
+        // After repeated pauses, a leader can consider the broker slow, and keep it out of the ISR for the hold time.
+        awaitRecovery(within: .seconds(90))
         duplicate.kill()
     }
 
@@ -159,9 +160,9 @@ final class OperatorMistakes: SwarmPart {
     }
 
     /// Waits until all brokers serve and all replicas are in sync.
-    private func awaitRecovery() {
+    private func awaitRecovery(within timeout: Duration = recoveryTimeout) {
         cluster.time.advance(.milliseconds(500))
-        let hasRecovered = cluster.time.advance(atMost: Self.recoveryTimeout) { cluster.isHealthy }
+        let hasRecovered = cluster.time.advance(atMost: timeout) { cluster.isHealthy }
         expect(hasRecovered, cluster.checker.unhealthyReason ?? "a node does not serve")
     }
 
