@@ -1,7 +1,7 @@
 /// The 64-bit FNV-1a hash function. Unlike `Hasher`, it returns the same value in every process, so the value may be
 /// stored. It is not a cryptographic hash.
 public struct FNV1a: Sendable {
-    /// The hash of the words that were combined so far.
+    /// The hash of all input that was passed to `combine` so far.
     public var value: UInt64
 
     /// Creates a hash that starts with `seed`. The default is the standard offset basis.
@@ -13,12 +13,12 @@ public struct FNV1a: Sendable {
         combine(bytes: bytes)
     }
 
-    /// Combines a whole word with the hash in one step.
+    /// Adds a 64-bit value to the input. The result differs from adding the eight bytes of that value one by one.
     @inlinable public mutating func combine(_ word: UInt64) {
         value = (value ^ word) &* 0x100_0000_01b3
     }
 
-    /// Combines each byte with the hash.
+    /// Adds `bytes` to the input, as the standard FNV-1a function does.
     @inlinable public mutating func combine(bytes: some Sequence<UInt8>) {
         for byte in bytes { combine(UInt64(byte)) }
     }

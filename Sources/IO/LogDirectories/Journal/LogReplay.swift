@@ -90,9 +90,10 @@ struct LogReplay {
         }
     }
 
-    /// Writes batches to a segment file. If the file ends before `position`, it has lost synced bytes, and the write
-    /// fills their place with zeros. This method then removes the offset index, so that recovery reads the whole
-    /// segment and finds the loss.
+    /// Writes batches to a segment file at `position`.
+    ///
+    /// A file that ends before `position` has lost synced bytes, and the write leaves zeros in their place. In that
+    /// case, this method first removes the offset index, so that recovery reads the whole segment and finds the loss.
     private static func write(
         _ batches: SharedBytes, at position: Int64, toSegment path: String,
         on fileSystem: any FileSystem

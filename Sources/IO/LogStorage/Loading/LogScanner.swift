@@ -133,7 +133,8 @@ struct LogScanner {
         end <= task.nextSegment ?? end && end - segment.baseOffset <= Self.offsetsPerSegmentMax
     }
 
-    /// The highest offset at which the last batch of a sealed segment can end, or nil for the last segment.
+    /// The exclusive upper limit of this segment's offsets: the base offset of the next segment, capped at the highest
+    /// offset that the indexes can store. The value is nil for the active segment, which has no next segment.
     private var sealedEnd: Offset? {
         task.nextSegment.map {
             segment.baseOffset + min($0 - segment.baseOffset, Self.offsetsPerSegmentMax)
@@ -271,8 +272,9 @@ struct LogScanner {
         corrections.append((patch, point.offset))
     }
 
-    /// Returns true if a sector ends within the base offset of the batch, and the base offset is too low because its
-    /// bytes in that sector are zeros. The batch has a valid CRC if only the later sectors were written.
+    /// Returns true if a torn write can explain why the batch's base offset is too low. A disk sector can end within
+    /// the base offset field. If that sector was not written, the leading bytes of the field are zeros. The batch still
+    /// passes its CRC check, because the CRC does not cover the base offset.
     private func hasTornBaseOffset(_ header: RecordBatchHeader) -> Bool {
         let bytesInSector = Self.sectorBytes - point.position % Self.sectorBytes
         return header.baseOffset < point.offset

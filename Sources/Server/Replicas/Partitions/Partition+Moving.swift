@@ -68,7 +68,7 @@ extension Partition {
     }
 
     /// Sets the records from `offset` on aside, and fetches them again. Returns false if this replica may be elected,
-    /// because it must then keep all of its records.
+    /// because a replica in the ISR or the ELR must keep all of its records.
     private func refetch(from offset: Offset) -> Bool {
         guard !isElectable else { return false }
         do throws(LogError) {

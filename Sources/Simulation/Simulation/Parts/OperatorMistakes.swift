@@ -114,7 +114,8 @@ final class OperatorMistakes: SwarmPart {
         case 1: restartController()
         default: restart(original)
         }
-        // After repeated pauses, a leader can consider the broker slow, and keep it out of the ISR for the hold time.
+        // After repeated pauses, a leader can classify the broker as a slow replica. The leader then keeps the broker
+        // out of the ISR for at least 20 seconds.
         awaitRecovery(within: .seconds(90))
         duplicate.kill()
     }

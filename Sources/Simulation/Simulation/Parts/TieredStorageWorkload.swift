@@ -78,8 +78,10 @@ final class TieredStorageWorkload: SwarmPart {
         store[Self.ownerKey] = nil
     }
 
-    /// Deletes the records that retention has already removed, as an operator must after a loss of the manifests. If
-    /// retention has removed segments before their upload, the replicas otherwise report lost remote log metadata.
+    /// Sends DeleteRecords for the offsets that retention has already removed, which is the operator's remedy.
+    ///
+    /// A replica that has lost its manifest can restart with an outdated log start offset. If retention has removed
+    /// segments that were never uploaded, the replica expects those segments in the bucket, and stops uploading.
     func deleteExpiredRecords() {
         let partition = events.partitions[0]
         let start = invariants.remoteOffsets(of: partition).lowerBound

@@ -6,10 +6,11 @@ public struct EpochNeighbors: Sendable {
     /// The assessment of one batch's leader epoch.
     public enum Verdict: Hashable, Sendable {
         case plausible
-        /// The epoch is corrupt. `original` is the neighbor's epoch that differs from it in the fewest bits.
+        /// The batch's leader epoch is corrupt. `original` is the most likely correct value: the epoch of the
+        /// preceding or the next batch, whichever differs from the corrupt epoch in fewer bits.
         case corrupt(original: LeaderEpoch)
-        /// The batch and its successor both have an epoch below the preceding epoch. Such batches remain after a
-        /// truncation that a power failure has undone.
+        /// This batch and the next batch both have a lower leader epoch than the preceding batch. The log was truncated
+        /// and then appended to, but a power failure has restored the truncated batches after the new batches.
         case stale
     }
 
@@ -40,7 +41,7 @@ public struct EpochNeighbors: Sendable {
             // Without a preceding batch, only the checkpoint can reveal a lowered epoch.
             return previous == nil && checkpointed == next ? corrupt(epoch) : .plausible
         }
-        // Either this epoch was raised, or the next epoch was lowered.
+        // Corruption has either raised the leader epoch of this batch, or lowered the leader epoch of the next batch.
         let isConfirmed =
             checkpointed == epoch || previous ?? next > next || following.dropFirst().first == epoch
         return isConfirmed ? .plausible : corrupt(epoch)
