@@ -375,7 +375,7 @@ def print_result(mutant, last):
 
 
 def run_all(mutants, last, order, builder, notes, clock):
-    """Builds and runs all mutants. With two jobs, the next mutant is built while the previous one runs."""
+    """Builds and runs all mutants. Up to `order.jobs` mutants run at the same time, while the next mutant is built."""
     built = queue.Queue(maxsize=2)
 
     def run_worker():
@@ -393,8 +393,9 @@ def run_all(mutants, last, order, builder, notes, clock):
             print_result(mutant, last)
             built.task_done()
 
-    thread = threading.Thread(target=run_worker)
-    thread.start()
+    threads = [threading.Thread(target=run_worker) for _ in range(order.jobs)]
+    for thread in threads:
+        thread.start()
     try:
         for mutant in mutants:
             if clock.is_over:
@@ -408,8 +409,10 @@ def run_all(mutants, last, order, builder, notes, clock):
             if order.jobs == 1:
                 built.join()
     finally:
-        built.put(None)
-        thread.join()
+        for _ in threads:
+            built.put(None)
+        for thread in threads:
+            thread.join()
 
 
 def check_tree(mutants, last, builder, notes, clock):
