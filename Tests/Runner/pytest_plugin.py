@@ -105,6 +105,10 @@ def pytest_collection_modifyitems(config, items):
     items.sort(key=lambda item: keys[module_of(item)])
 
 
+def stacks_path(directory, worker):
+    return os.path.join(directory, f"stacks-{worker}")
+
+
 class ModuleScheduling(LoadFileScheduling):
     """Sends each module to one worker. Unlike its base class, it does not repeat the test that ended a worker."""
 
@@ -142,6 +146,11 @@ class Controller:
     def pytest_testnodedown(self, node):
         isolation.end_processes(node.workerinput["owner"])
 
+    def pytest_handlecrashitem(self, report):
+        """Adds the stacks that the worker wrote before it ended to the failure of the test."""
+        with open(stacks_path(self.directory, report.node.gateway.id)) as stacks:
+            report.longrepr += f"\n{stacks.read()}"
+
 
 class Executor:
     """The hooks and fixtures of a process that runs tests."""
@@ -158,9 +167,10 @@ class Executor:
 
         resources = contextlib.ExitStack()
         config.add_cleanup(resources.close)
-        # pytest redirects standard error while a test runs.
-        self.stderr = resources.enter_context(os.fdopen(os.dup(2), "w"))
-        faulthandler.enable(self.stderr)
+        # pytest redirects standard error while a test runs, so the stacks need their own file descriptor.
+        target = stacks_path(self.worker["directory"], self.worker["workerid"]) if self.worker else os.dup(2)
+        self.stacks = resources.enter_context(open(target, "w"))
+        faulthandler.enable(self.stacks)
         resources.callback(faulthandler.disable)
         # The package `support` reads these variables when it is imported, and the tests' child processes inherit them.
         if "MARTLET_TEST_PORT_BASE" not in os.environ or self.worker:
@@ -198,7 +208,7 @@ class Executor:
         self.is_deferred, self.has_failed = self.defers(item), False
         self.ends_module = nextitem is None or nextitem.path != item.path
         # An exception cannot interrupt a call into librdkafka, so the limit prints all stacks and ends the process.
-        faulthandler.dump_traceback_later(self.options.time_limit, file=self.stderr, exit=True)
+        faulthandler.dump_traceback_later(self.options.time_limit, file=self.stacks, exit=True)
         try:
             return (yield)
         finally:

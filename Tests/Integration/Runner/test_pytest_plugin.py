@@ -73,7 +73,7 @@ class Plugin(unittest.TestCase):
         )
         self.assertEqual((list(job.failures), job.may_rerun), (["test_stuck.py::Sample::test_a"], False), job.output())
         self.assertTrue(os.path.exists("ran"))
-        self.assertRegex(job.output(), r'test_stuck.py", line \d+ in test_a')
+        self.assertRegex(job.failures["test_stuck.py::Sample::test_a"], r'test_stuck.py", line \d+ in test_a')
 
     def test_a_failed_subtest_that_passes_when_rerun_is_flaky(self):
         job = self.run_modules(
