@@ -90,8 +90,8 @@ package final class ClientConnection: ConnectionHandler {
     private var isStartingLastRequest = false
     /// Fetch requests that are waiting for records.
     private var parkedFetches: [any ParkedFetch] = []
-    /// Tracks the first batch of each producer on this connection until that batch is acknowledged.
-    package var firstBatches = UnackedFirstBatches()
+    /// True once the broker has rejected an idempotent producer's batch because the topic was unknown (decision 0490).
+    package var hasUnknownTopicRejection = false
     package var usage = ConnectionUsage()
     /// The client's principal and authentication state.
     package var identity: ClientIdentity

@@ -179,23 +179,37 @@ class Protocol(unittest.TestCase):
         def sent(connection, producer, sequence):
             return self.produce(connection, topic, -1, producer=(producer, sequence))[1].error_code
 
+        # Producer 7002 continues after a deletion of the topic, so its first batch does not have sequence 0.
         for connection in connections.values():
-            self.assertEqual(sent(connection, 7_001, 0), UNKNOWN_TOPIC)
+            self.assertEqual([sent(connection, 7_001, 0), sent(connection, 7_002, 500)], [UNKNOWN_TOPIC] * 2)
         self.cluster.create_topic(topic, 1, 3)
+        self.write(topic, 1)
         leader = self.leader(topic)[0]
         connection = connections[leader]
-        # The second batch arrives after the topic exists. The broker repeats the retriable error for up to four
-        # batches, and returns OUT_OF_ORDER_SEQUENCE_NUMBER for the fifth.
-        self.assertEqual(
-            self.eventually(lambda: (code := sent(connection, 7_001, 1)) not in (UNKNOWN_TOPIC, NOT_LEADER) and code),
-            OUT_OF_ORDER_SEQUENCE,
-        )
-        self.assertEqual([sent(connection, 7_001, n) for n in (0, 1, 0, 2)], [NONE] * 4)
-        # On another connection, an unknown producer may start at any sequence, because retention may have deleted its
-        # earlier records.
-        self.assertEqual(sent(self.connect(leader), 7_002, 5), NONE)
-        end = self.offsets(connection, topic, -1).offset
-        self.assertEqual(end, 4)
+        # The second batch of each producer arrives after the topic exists.
+        self.assertEqual([sent(connection, 7_001, n) for n in (1, 0, 1, 0, 2)], [NOT_LEADER] + [NONE] * 4)
+        self.assertEqual([sent(connection, 7_002, n) for n in (501, 500, 501)], [NOT_LEADER] + [NONE] * 2)
+        # On another connection in leader epoch 0, no earlier batch can have failed unnoticed. As in Kafka, an unknown
+        # producer may then start at any sequence, because its state may have expired.
+        self.assertEqual(sent(self.connect(leader), 7_007, 5), NONE)
+        self.assertEqual(self.offsets(connection, topic, -1).offset, 7)
+
+    def test_new_leader_rejects_a_batch_that_has_overtaken_the_first_batch_of_its_producer(self):
+        """librdkafka can send its second batch to the new leader before it has queued the first batch for a retry."""
+        topic = self.topic()
+        self.write(topic, 1)
+        former_leader = self.leader(topic)[0]
+        self.down(former_leader)
+        connections = [self.connect(node) for node in self.cluster.nodes if node != former_leader]
+
+        def sent(connection, producer, sequence):
+            return self.produce(connection, topic, -1, producer=(producer, sequence))[1].error_code
+
+        leader = self.eventually(lambda: next((each for each in connections if sent(each, 7_004, 0) == NONE), None))
+        self.assertEqual([sent(leader, 7_005, n) for n in (1, 2, 0, 1, 2)], [NOT_LEADER] * 2 + [NONE] * 3)
+        # A producer whose state has expired has no earlier batch, so it retries the same batch.
+        self.assertEqual([sent(leader, 7_006, n) for n in (5, 6, 5, 6)], [NOT_LEADER] * 2 + [NONE] * 2)
+        self.assertEqual(self.offsets(leader, topic, -1).offset, 7)
 
     def test_batches_pipelined_after_a_retriable_error_get_the_same_error(self):
         """After a sequence error, librdkafka would duplicate records that other leaders could not acknowledge."""

@@ -9,9 +9,68 @@ struct RetriableErrorTrackerTests {
     private var tracker = RetriableErrorTracker()
     private let key = RetriableErrorTracker.Key(
         partition: PartitionKey(TopicID(UUID(high: 1, low: 1)), 0), producer: 7)
+    private let attempt = RetriableErrorTracker.Attempt(baseSequence: 0, leaderEpoch: .zero)
 
     private mutating func reportedErrors(_ reasons: ErrorCode...) -> [ErrorCode] {
-        reasons.map { tracker.recordRejection(key, for: $0) }
+        reasons.map { tracker.recordRejection(key, attempt, for: $0) }
+    }
+
+    /// Sends batches of an unknown producer as the leader does, and returns whether the leader accepts each batch.
+    private mutating func acceptances(of sequences: Int32..., epoch: Int32) -> [Bool] {
+        sequences.map { sequence in
+            let attempt = RetriableErrorTracker.Attempt(
+                baseSequence: sequence, leaderEpoch: LeaderEpoch(epoch))
+            guard
+                tracker.mayHaveOvertakenEarlierBatch(
+                    key, attempt, mayHaveUntrackedRejection: epoch > 0)
+            else { return true }
+            _ = tracker.recordRejection(key, attempt, for: .notLeaderOrFollower)
+            return false
+        }
+    }
+
+    @Test
+    mutating func `the first leader of a partition accepts any sequence of an unknown producer`() {
+        #expect(acceptances(of: 5, epoch: 0) == [true])
+    }
+
+    @Test
+    mutating func
+        `a later leader accepts an unknown producer only with a retry of its oldest batch`()
+    {
+        #expect(acceptances(of: 5, 6, 7, 6, 5, epoch: 1) == [false, false, false, false, true])
+    }
+
+    @Test
+    mutating func `an unknown producer's batch does not count as a retry in another leader epoch`()
+    {
+        #expect(acceptances(of: 5, epoch: 1) == [false])
+        #expect(acceptances(of: 5, 5, epoch: 3) == [false, true])
+    }
+
+    @Test
+    mutating func `an unknown producer that has abandoned its oldest batch is eventually accepted`()
+    {
+        #expect(
+            acceptances(of: 5, 6, 6, 6, 6, 6, 6, epoch: 1)
+                == Array(repeating: false, count: 6) + [true])
+    }
+
+    @Test(arguments: [ErrorCode.notEnoughReplicas, .messageTooLarge])
+    mutating func `an unknown producer's batch is rejected after a failure of an earlier batch`(
+        reason: ErrorCode
+    ) {
+        let earlier = RetriableErrorTracker.Attempt(baseSequence: 4, leaderEpoch: .zero)
+        for _ in 0..<2 {
+            _ = tracker.recordRejection(key, earlier, for: reason)
+            #expect(acceptances(of: 5, epoch: 0) == [false])
+        }
+        #expect(acceptances(of: 4, epoch: 0) == [true])
+    }
+
+    @Test
+    mutating func `a sequence number that has wrapped to 1 does not count as a retry`() {
+        #expect(acceptances(of: .max, 1, .max, epoch: 1) == [false, false, true])
     }
 
     @Test
@@ -57,29 +116,13 @@ struct RetriableErrorTrackerTests {
     }
 
     @Test
-    mutating func
-        `out-of-order batches that arrive before a producer's first batch get a retriable error`()
-    {
-        let gap = ErrorCode.outOfOrderSequenceNumber
-        let reported = (0..<5).map { _ in
-            tracker.recordRejection(key, for: gap, isBehindFirst: true)
+    mutating func `the retriable error tracker drops only its oldest entries at its limit`() {
+        let (limit, gap) = (RetriableErrorTracker.limit, ErrorCode.outOfOrderSequenceNumber)
+        let keys = (0...2 * limit).map { [key] number in
+            RetriableErrorTracker.Key(partition: key.partition, producer: ProducerID(Int64(number)))
         }
-        #expect(reported == Array(repeating: .notLeaderOrFollower, count: 4) + [gap])
-    }
-
-    @Test
-    mutating func
-        `the retriable error tracker clears all producers when its entry limit is exceeded`()
-    {
-        for number in 0...RetriableErrorTracker.limit {
-            let other = RetriableErrorTracker.Key(
-                partition: key.partition, producer: ProducerID(Int64(1000 + number)))
-            _ = tracker.recordRejection(other, for: .notEnoughReplicas)
-        }
-        let first = RetriableErrorTracker.Key(partition: key.partition, producer: 1000)
-        #expect(
-            tracker.recordRejection(first, for: .outOfOrderSequenceNumber)
-                == .outOfOrderSequenceNumber)
-        #expect(!tracker.isEmpty)
+        for key in keys { _ = tracker.recordRejection(key, attempt, for: .notEnoughReplicas) }
+        #expect(tracker.recordRejection(keys[limit - 1], attempt, for: gap) == gap)
+        #expect(tracker.recordRejection(keys[limit], attempt, for: gap) == .notEnoughReplicas)
     }
 }

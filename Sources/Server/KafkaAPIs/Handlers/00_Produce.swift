@@ -38,9 +38,6 @@ enum ProduceHandler {
         let throttleEnd = shard.context.loop.now + throttleTime
         connection?.mute(for: throttleTime)
         let operation = ProduceOperation(partCount: plan.count) { outcomes in
-            for (position, first) in plan.firstBatches where outcomes[position].error == .none {
-                connection?.firstBatches.acknowledged(first)
-            }
             let remainingThrottle = max(throttleEnd - shard.context.loop.now, .zero)
             respond(
                 context, shard, plan, outcomes, acknowledgement, throttleTime: remainingThrottle)
@@ -87,8 +84,6 @@ private struct FlattenedProduceRequest {
     private(set) var count = 0
     /// The partition entries of the Produce request that will be appended to their logs.
     private(set) var parts: [PartitionProduceRequest] = []
-    /// The positions and keys of the entries that hold a producer's first batch (sequence number 0).
-    private(set) var firstBatches: [(Int, UnackedFirstBatches.Key)] = []
     /// The positions and errors of the entries that are rejected before the append, such as those of unknown topics.
     private(set) var rejected: [(Int, ProducePartitionResult)] = []
 
@@ -107,15 +102,11 @@ private struct FlattenedProduceRequest {
                 count += 1
                 let records = partition.records ?? .empty
                 let header = RecordBatchHeader.idempotentHeader(records)
-                var requiresProducerState = false
-                if let header {
-                    requiresProducerState = trackFirstBatch(
-                        position, topic, partition.index, header, connection)
-                }
                 guard let id, let name else {
                     let error =
                         version >= 13 ? ErrorCode.unknownTopicId : .unknownTopicOrPartition
                     rejected.append((position, .failure(error)))
+                    if header != nil { connection?.hasUnknownTopicRejection = true }
                     continue
                 }
                 guard !InternalTopics.contains(name) else {
@@ -123,8 +114,8 @@ private struct FlattenedProduceRequest {
                     continue
                 }
                 var part = PartitionProduceRequest(
-                    index: position, key: PartitionKey(id, partition.index),
-                    records: records, requiresProducerState: requiresProducerState)
+                    index: position, key: PartitionKey(id, partition.index), records: records)
+                part.followsUnknownTopicRejection = connection?.hasUnknownTopicRejection == true
                 if let header, header.isTransactional {
                     guard let id = request.transactionalID, !id.isEmpty else {
                         rejected.append((position, .failure(.transactionalIdAuthorizationFailed)))
@@ -135,29 +126,10 @@ private struct FlattenedProduceRequest {
                         producer: TransactionalProducerIdentity(
                             header.producerID, epoch: header.producerEpoch),
                         addsPartition: version >= RecordAppender.implicitAddProduceVersion)
-                    // From v12 the producer epoch distinguishes a new transaction from one whose first batches were
-                    // lost.
-                    if version >= RecordAppender.implicitAddProduceVersion {
-                        part.requiresProducerState = true
-                    }
                 }
                 parts.append(part)
             }
         }
-    }
-
-    /// Starts to track the batch if it is an idempotent producer's first batch (sequence number 0). Returns true if the
-    /// log may accept the batch only when it already has state for that producer.
-    private mutating func trackFirstBatch(
-        _ position: Int, _ topic: ProduceRequest.TopicProduceData, _ partition: Int32,
-        _ header: RecordBatchHeader, _ connection: ClientConnection?
-    ) -> Bool {
-        guard let connection else { return false }
-        let key = UnackedFirstBatches.Key(
-            topic: topic.name, topicID: topic.topicID, partition: partition,
-            producer: header.producerID)
-        if header.baseSequence == 0 { firstBatches.append((position, key)) }
-        return connection.firstBatches.requiresProducerState(key, sequence: header.baseSequence)
     }
 
     var positions: Range<Int> { 0..<count }

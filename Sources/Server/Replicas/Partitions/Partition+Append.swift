@@ -19,6 +19,9 @@ extension Partition {
         case needsBackgroundValidation
         /// A record has a schema ID that this broker does not know. The schema may have been registered just now.
         case needsSchemaRefresh
+        /// The producer is unknown, and its batch may have overtaken an earlier batch (decision 0490). The rejection
+        /// does not count as a failed write.
+        case needsProducerRetry
     }
 
     /// Validates a producer's records, assigns their offsets and appends them. Does not wait for them to be committed.
@@ -52,7 +55,7 @@ extension Partition {
                         + "\(leader.effectiveMinInSync) (min.insync.replicas)."
                 ))
         }
-        if let end = part.end { return append(end, epoch: epoch) }
+        if let end = part.end { return append(end, of: part, epoch: epoch) }
         let validated: ValidatedBatch
         do throws(BatchRejection) {
             if let checked = part.validationResult {
@@ -77,10 +80,7 @@ extension Partition {
             return .rejected(
                 .failure(.invalidTxnState, "A transactional batch requires a producer ID."))
         }
-        return append(
-            validated.batch, epoch: epoch,
-            origin: part.isFromCoordinator ? .coordinator : .client,
-            mustStartAtZero: part.requiresProducerState)
+        return append(validated.batch, of: part, epoch: epoch)
     }
 
     /// Returns the outcome for a batch that failed validation. Two causes lead to a second attempt.
@@ -117,7 +117,9 @@ extension Partition {
 
     /// Appends a transaction marker and notifies the partition's group coordinator in the same loop iteration. The
     /// marker is rejected while that coordinator is loading, because the coordinator would miss it.
-    private func append(_ end: TransactionMarkerWrite, epoch: LeaderEpoch) -> AppendOutcome {
+    private func append(
+        _ end: TransactionMarkerWrite, of part: PartitionProduceRequest, epoch: LeaderEpoch
+    ) -> AppendOutcome {
         guard name.topic != InternalTopics.offsets || isCoordinatorActive else {
             return .rejected(.failure(.notLeaderOrFollower))
         }
@@ -138,7 +140,7 @@ extension Partition {
             preconditionFailure("a newly built marker must be valid: \(error)")
         }
         replicaManager.transactionVerifier.invalidate(end.producerID, in: key)
-        let appended = append(batch, epoch: epoch, origin: .coordinator, mustStartAtZero: false)
+        let appended = append(batch, of: part, epoch: epoch)
         if case .appended(_, let required) = appended {
             coordinator?.transactionEnded(end, requiredOffset: required)
         }
@@ -152,11 +154,13 @@ extension Partition {
     ///
     /// A new producer needs memory, but the batches of known producers must not pay for a second look-up in the
     /// producer table. This method therefore looks for a new producer only if the sequence number is 0. The log rejects
-    /// a new producer with any other sequence number, and the batch gets a second attempt with `isProducerAdmitted`.
+    /// a new producer with any other sequence number, and `appendFromUnknownProducer` decides on a second attempt.
     private func append(
-        _ batch: RecordBatchView, epoch: LeaderEpoch, origin: AppendOrigin, mustStartAtZero: Bool,
+        _ batch: RecordBatchView, of part: PartitionProduceRequest, epoch: LeaderEpoch,
         isProducerAdmitted: Bool = false
     ) -> AppendOutcome {
+        let origin: AppendOrigin =
+            part.isFromCoordinator || part.end != nil ? .coordinator : .client
         if batch.bytes.count > replicaManager.followerMemory.batchBytesMax, origin == .client {
             return .rejected(rejectionOfLargeBatch())
         }
@@ -187,14 +191,29 @@ extension Partition {
                 return .appended(outcome, requiredOffset: earlier.lastOffset.next)
             }
         } catch {
-            guard case .producer(.outOfOrderSequence) = error, !mustStartAtZero,
-                !isProducerAdmitted, isFromNewProducer(batch)
+            // With transaction version 2, every transaction has its own epoch and starts at sequence 0 (KIP-890).
+            guard case .producer(.outOfOrderSequence) = error, !isProducerAdmitted,
+                part.verification?.addsPartition != true, isFromNewProducer(batch)
             else { return .rejected(handleAppendError(error)) }
-            if let rejection = rejectionOfNewProducer() { return .rejected(rejection) }
-            return append(
-                batch, epoch: epoch, origin: origin, mustStartAtZero: false,
-                isProducerAdmitted: true)
+            return appendFromUnknownProducer(batch, of: part, epoch: epoch)
         }
+    }
+
+    /// Appends a batch whose sequence number is not 0 and whose producer is unknown, unless an earlier batch may be
+    /// missing. The state of the producer may have expired, so the sequence number alone does not prove a gap (KIP-360).
+    private func appendFromUnknownProducer(
+        _ batch: RecordBatchView, of part: PartitionProduceRequest, epoch: LeaderEpoch
+    ) -> AppendOutcome {
+        let hasFormerLeader = epoch > .zero
+        if replicaManager.retriableErrors.mayHaveOvertakenEarlierBatch(
+            .init(partition: key, producer: batch.header.producerID),
+            .init(baseSequence: batch.header.baseSequence, leaderEpoch: epoch),
+            mayHaveUntrackedRejection: hasFormerLeader || part.followsUnknownTopicRejection)
+        {
+            return .needsProducerRetry
+        }
+        if let rejection = rejectionOfNewProducer() { return .rejected(rejection) }
+        return append(batch, of: part, epoch: epoch, isProducerAdmitted: true)
     }
 
     /// Returns true if appending `batch` would add an entry to the producer table.

@@ -23,6 +23,8 @@ package final class ReplicaManager {
     var backgroundSearches = 0
     var appendWorkBudget = AppendWorkBudget()
     var followerMemory = FollowerMemoryCheck()
+    /// The producers whose last batch was rejected.
+    var retriableErrors = RetriableErrorTracker()
     /// The bytes of records that the current read may still copy into its response.
     var copyAllowance = ReplicaManager.copiedBytesMax
     var tailBatchCache = TailBatchCache()

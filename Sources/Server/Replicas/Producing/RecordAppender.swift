@@ -8,8 +8,6 @@ package final class RecordAppender {
     let replicaManager: ReplicaManager
     package let context: ShardContext
     var validationQueue = OffloadedValidationQueue()
-    /// The producers whose last batch failed with a retriable error.
-    var retriableErrors = RetriableErrorTracker()
     /// The record appenders of all shards, including this one, by shard index. Set before the loops serve requests.
     package var peers: [LoopBound<RecordAppender>] = []
 
@@ -51,6 +49,7 @@ package final class RecordAppender {
                 outcomes.append((part.index, rejectionOutcome(error, to: part)))
             case .needsBackgroundValidation: validateOffLoop(part, of: batch, for: partition)
             case .needsSchemaRefresh: refreshSchemas(before: part, of: batch)
+            case .needsProducerRetry: outcomes.append((part.index, retryOutcome(for: part)))
             case .appended(let outcome, let required):
                 recordAppended(part)
                 if batch.acknowledgement != .all {

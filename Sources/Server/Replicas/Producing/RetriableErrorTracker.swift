@@ -3,14 +3,16 @@ internal import ProducerState
 internal import Records
 internal import ServerCore
 
-/// Tracks, per partition, the producers whose last batch failed with a retriable error. Confined to the partitions'
-/// event loop.
+/// Tracks, per partition, the producers whose last batch was rejected. Confined to the partitions' event loop.
 ///
 /// A producer has up to five batches in flight. The first can fail with a retriable error (not yet leader, not enough
-/// replicas) that clears before the second arrives. The log then finds a sequence gap, for which Kafka returns
-/// OUT_OF_ORDER_SEQUENCE_NUMBER. librdkafka responds by bumping its epoch and renumbering the unacknowledged batches of
-/// all partitions, which duplicates records that a previous leader wrote but could not acknowledge. To avoid that,
-/// batches that were already in flight get the same retriable error as the first (docs/differences-from-kafka.md).
+/// replicas) that clears before the second arrives. The second batch then needs a retriable error too:
+///
+/// - A log that knows the producer finds a sequence gap, for which Kafka returns OUT_OF_ORDER_SEQUENCE_NUMBER.
+///   librdkafka responds by bumping its epoch and renumbering the unacknowledged batches of all partitions, which
+///   duplicates records that a previous leader wrote but could not acknowledge. `recordRejection` replaces that error.
+/// - A log that does not know the producer finds no gap, so Kafka appends the second batch. librdkafka then reports the
+///   first batch as delivered. `mayHaveOvertakenEarlierBatch` recognizes such a second batch (decision 0490).
 struct RetriableErrorTracker {
     /// One producer on one partition.
     struct Key: Hashable {
@@ -18,47 +20,90 @@ struct RetriableErrorTracker {
         let producer: ProducerID
     }
 
+    /// The arrival of a batch at this broker.
+    struct Attempt {
+        let baseSequence: Int32
+        /// The partition's leader epoch when the batch arrived, or nil if this broker was not the leader.
+        let leaderEpoch: LeaderEpoch?
+
+        /// Returns true if this batch is later than `other` in the producer's order. Sequence numbers wrap from
+        /// 2147483647 to 0.
+        func isLater(than other: Attempt) -> Bool {
+            (other.baseSequence &- baseSequence) & Int32.max > Int32.max / 2
+        }
+    }
+
     private struct Rejection {
         let reason: ErrorCode
         /// The number of further batches that the producer may have sent before it received the error.
         var behind = RetriableErrorTracker.behindMax
+        /// The rejected batch with which the producer is expected to continue.
+        var oldest: Attempt
+        /// The number of later batches that were rejected since the last attempt of `oldest`.
+        var laterCount = 0
     }
 
-    /// The maximum number of batches that a producer can have in flight after the one that was rejected.
+    /// The maximum number of batches that a producer can have in flight after the batch that was rejected.
     static let behindMax = ProducerStateEntry.batchesMax - 1
-    /// The maximum number of tracked producers. Exceeding it clears all entries, and those producers receive
-    /// OUT_OF_ORDER_SEQUENCE_NUMBER as in Kafka.
+    /// The number of entries in each of the two generations. An entry therefore survives at least this many other
+    /// rejections. The tracker treats a producer whose entry was dropped as if no batch had been rejected.
     static let limit = 10_000
 
-    private var open: [Key: Rejection] = [:]
+    private var current: [Key: Rejection] = [:]
+    private var previous: [Key: Rejection] = [:]
 
-    var isEmpty: Bool { open.isEmpty }
+    var isEmpty: Bool { current.isEmpty && previous.isEmpty }
+
+    private func rejection(of key: Key) -> Rejection? { current[key] ?? previous[key] }
 
     /// Records that the producer's batch was rejected with `reason`, and returns the error code to send.
-    ///
-    /// - Parameter isBehindFirst: True if the producer's first batch arrived before this one but was never appended.
-    mutating func recordRejection(
-        _ key: Key, for reason: ErrorCode, isBehindFirst: Bool = false
-    ) -> ErrorCode {
-        guard reason == .outOfOrderSequenceNumber else {
-            open[key] = nil
-            if reason.retryPolicy != .fail { store(Rejection(reason: reason), of: key) }
-            return reason
+    mutating func recordRejection(_ key: Key, _ attempt: Attempt, for reason: ErrorCode)
+        -> ErrorCode
+    {
+        let earlier = rejection(of: key)
+        if reason == .outOfOrderSequenceNumber {
+            guard var earlier, earlier.reason.retryPolicy != .fail, earlier.behind > 0 else {
+                return reason
+            }
+            earlier.behind -= 1
+            store(earlier, of: key)
+            return earlier.reason
         }
-        let first = isBehindFirst ? Rejection(reason: .notLeaderOrFollower) : nil
-        guard var rejection = open[key] ?? first, rejection.behind > 0 else { return reason }
-        rejection.behind -= 1
+        var rejection = Rejection(reason: reason, oldest: attempt)
+        // A producer that sends more later batches than it can have had in flight has abandoned the oldest batch.
+        if let earlier, earlier.oldest.leaderEpoch == attempt.leaderEpoch,
+            attempt.isLater(than: earlier.oldest), earlier.laterCount < Self.behindMax
+        {
+            (rejection.oldest, rejection.laterCount) = (earlier.oldest, earlier.laterCount + 1)
+        }
         store(rejection, of: key)
-        return rejection.reason
+        return reason
+    }
+
+    /// Returns true if the producer may still have to retry a batch that precedes `attempt`. The leader calls this
+    /// method if the log does not know the producer and the sequence number is not 0.
+    ///
+    /// After an error, a producer continues with its oldest unacknowledged batch. No batch is therefore missing if the
+    /// producer returns to the oldest batch that this broker has rejected in the same leader epoch.
+    ///
+    /// - Parameter mayHaveUntrackedRejection: True if an earlier batch may have failed without reaching this tracker.
+    func mayHaveOvertakenEarlierBatch(
+        _ key: Key, _ attempt: Attempt, mayHaveUntrackedRejection: Bool
+    ) -> Bool {
+        guard let oldest = rejection(of: key)?.oldest else { return mayHaveUntrackedRejection }
+        return oldest.leaderEpoch != attempt.leaderEpoch || attempt.isLater(than: oldest)
     }
 
     private mutating func store(_ rejection: Rejection, of key: Key) {
-        if open.count >= Self.limit, open[key] == nil { open.removeAll() }
-        open[key] = rejection
+        if current.count >= Self.limit, current[key] == nil { (previous, current) = (current, [:]) }
+        current[key] = rejection
     }
 
     /// Clears the producer's entry after one of its batches was appended, which shows that there is no sequence gap.
-    mutating func recordAppend(_ key: Key) { open[key] = nil }
+    mutating func recordAppend(_ key: Key) {
+        current[key] = nil
+        if !previous.isEmpty { previous[key] = nil }
+    }
 }
 
 extension RecordAppender {
@@ -67,10 +112,13 @@ extension RecordAppender {
     func rejectionOutcome(_ outcome: ProducePartitionResult, to part: PartitionProduceRequest)
         -> ProducePartitionResult
     {
-        guard let key = RetriableErrorTracker.Key(part) else { return outcome }
-        let isBehindFirst = part.requiresProducerState && part.verification?.addsPartition != true
-        let errorCode = retriableErrors.recordRejection(
-            key, for: outcome.error, isBehindFirst: isBehindFirst)
+        guard let header = RecordBatchHeader.idempotentHeader(part.records) else { return outcome }
+        let key = RetriableErrorTracker.Key(partition: part.key, producer: header.producerID)
+        let attempt = RetriableErrorTracker.Attempt(
+            baseSequence: header.baseSequence,
+            leaderEpoch: replicaManager.partitions[part.key]?.leader?.leaderEpoch)
+        let errorCode = replicaManager.retriableErrors.recordRejection(
+            key, attempt, for: outcome.error)
         guard errorCode != outcome.error else { return outcome }
         return .failure(
             errorCode,
@@ -78,18 +126,20 @@ extension RecordAppender {
                 + "Retry in sequence order.")
     }
 
+    /// Returns the result that makes the producer of `part` continue with its oldest unacknowledged batch.
+    func retryOutcome(for part: PartitionProduceRequest) -> ProducePartitionResult {
+        let message =
+            "The partition has no state for this producer, so an earlier batch may be missing. "
+            + "Retry in sequence order."
+        return rejectionOutcome(.failure(.notLeaderOrFollower, message), to: part)
+    }
+
     /// Clears the producer's tracked error after the log has accepted its batch.
     func recordAppended(_ part: PartitionProduceRequest) {
-        guard !retriableErrors.isEmpty, let key = RetriableErrorTracker.Key(part) else { return }
-        retriableErrors.recordAppend(key)
-    }
-}
-
-extension RetriableErrorTracker.Key {
-    /// Creates the key for the producer and partition of `part`. Returns nil if its records have no producer ID and
-    /// sequence numbers.
-    fileprivate init?(_ part: PartitionProduceRequest) {
-        guard let header = RecordBatchHeader.idempotentHeader(part.records) else { return nil }
-        self.init(partition: part.key, producer: header.producerID)
+        guard !replicaManager.retriableErrors.isEmpty,
+            let header = RecordBatchHeader.idempotentHeader(part.records)
+        else { return }
+        replicaManager.retriableErrors.recordAppend(
+            .init(partition: part.key, producer: header.producerID))
     }
 }

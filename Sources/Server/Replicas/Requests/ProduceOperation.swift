@@ -45,9 +45,8 @@ package struct PartitionProduceRequest: Sendable {
     package let index: Int
     package let key: PartitionKey
     package let records: SharedBytes
-    /// True if the log must already have state for the producer, because its first batch is unacknowledged. See
-    /// `UnackedFirstBatches`.
-    package var requiresProducerState = false
+    /// True if an earlier batch on the same connection was rejected because its topic was unknown.
+    package var followsUnknownTopicRejection = false
     /// True if a coordinator wrote the batch. Such a batch may be transactional without verification.
     package var isFromCoordinator = false
     /// The verification that a producer's transactional batch needs from its transaction coordinator.
@@ -65,13 +64,12 @@ package struct PartitionProduceRequest: Sendable {
     var hasRefreshedSchemas = false
 
     package init(
-        index: Int, key: PartitionKey, records: SharedBytes, requiresProducerState: Bool = false,
-        isFromCoordinator: Bool = false, end: TransactionMarkerWrite? = nil
+        index: Int, key: PartitionKey, records: SharedBytes, isFromCoordinator: Bool = false,
+        end: TransactionMarkerWrite? = nil
     ) {
         self.index = index
         self.key = key
         self.records = records
-        self.requiresProducerState = requiresProducerState
         self.isFromCoordinator = isFromCoordinator
         self.end = end
     }
