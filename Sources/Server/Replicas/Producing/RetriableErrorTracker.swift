@@ -1,6 +1,7 @@
 internal import Model
 internal import ProducerState
 internal import Records
+internal import Replication
 internal import ServerCore
 
 /// Tracks, per partition, the producers whose last batch was rejected. Confined to the partitions' event loop.
