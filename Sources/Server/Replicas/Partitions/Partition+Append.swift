@@ -200,7 +200,7 @@ extension Partition {
     }
 
     /// Appends a batch whose sequence number is not 0 and whose producer is unknown, unless an earlier batch may be
-    /// missing. The state of the producer may have expired, so the sequence number alone does not prove a gap (KIP-360).
+    /// missing. The producer's state may have expired, so the sequence number alone does not prove a gap (KIP-360).
     private func appendFromUnknownProducer(
         _ batch: RecordBatchView, of part: PartitionProduceRequest, epoch: LeaderEpoch
     ) -> AppendOutcome {
