@@ -15,6 +15,7 @@ a mutant changes a declaration or inlinable code, or if the unmodified tree fail
 
 import argparse
 import difflib
+import fcntl
 import hashlib
 import json
 import os
@@ -523,12 +524,22 @@ def options():
     return parser.parse_args()
 
 
+def lock_work_directory():
+    """Exits if another run uses the work directory, because concurrent runs would link each other's mutated code."""
+    descriptor = os.open(WORK / "lock", os.O_WRONLY | os.O_CREAT, 0o644)
+    try:
+        fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        sys.exit(f"Another run of the mutants is using {WORK}. Wait until that run has ended, or stop it.")
+
+
 def main():
     order = options()
     if order.check:
         return check(load_all(TOP))
     if not order.diff:
         TREE.mkdir(parents=True, exist_ok=True)
+        lock_work_directory()
         copy_tree()
     all_mutants = load_all(TOP if order.diff else TREE)
     mutants = [m for m in all_mutants if not order.mutants or any(part in m.name for part in order.mutants)]
