@@ -15,7 +15,8 @@ struct RetriableErrorTrackerTests {
         reasons.map { tracker.recordRejection(key, attempt, for: $0) }
     }
 
-    /// Sends batches of an unknown producer as the leader does, and returns whether the leader accepts each batch.
+    /// Returns, for each base sequence, whether a leader without state for the producer would append that batch.
+    /// Each rejection is recorded in the tracker.
     private mutating func acceptances(of sequences: Int32..., epoch: Int32) -> [Bool] {
         sequences.map { sequence in
             let attempt = RetriableErrorTracker.Attempt(

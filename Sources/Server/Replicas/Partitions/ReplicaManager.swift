@@ -23,7 +23,7 @@ package final class ReplicaManager {
     var backgroundSearches = 0
     var appendWorkBudget = AppendWorkBudget()
     var followerMemory = FollowerMemoryCheck()
-    /// The producers whose last batch was rejected.
+    /// The rejected batches of idempotent producers, which the leader uses to keep their retries in sequence order.
     var retriableErrors = RetriableErrorTracker()
     /// The bytes of records that the current read may still copy into its response.
     var copyAllowance = ReplicaManager.copiedBytesMax

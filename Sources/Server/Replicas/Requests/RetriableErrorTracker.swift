@@ -19,7 +19,7 @@ struct RetriableErrorTracker {
         let producer: ProducerID
     }
 
-    /// The arrival of a batch at this broker.
+    /// One attempt of a producer to append a batch. A retry of the same batch is another attempt.
     struct Attempt {
         let baseSequence: Int32
         /// The partition's leader epoch when the batch arrived, or nil if this broker was not the leader.
@@ -34,9 +34,9 @@ struct RetriableErrorTracker {
 
     private struct Rejection {
         let reason: ErrorCode
-        /// The number of further batches that the producer may have sent before it received the error.
+        /// The number of later in-flight batches that may still get `reason` instead of OUT_OF_ORDER_SEQUENCE_NUMBER.
         var behind = RetriableErrorTracker.behindMax
-        /// The rejected batch with which the producer is expected to continue.
+        /// The rejected batch with the earliest sequence number. The producer is expected to retry that batch first.
         var oldest: Attempt
         /// The number of later batches that were rejected since the last attempt of `oldest`.
         var laterCount = 0
