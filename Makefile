@@ -284,6 +284,8 @@ lint-sources: python $(ACTIONLINT) $(BIOME)
 	$(PYTHON) -m ruff format --quiet --check Tests docs/site docker/packaging
 	@! grep -rnE --include='*.py' '^\s*(from|import)\s(.*[ .])?test_\w+' Tests \
 	  || { echo "A test module must not be imported. Move the shared code to Tests/Integration/support." >&2; exit 1; }
+	@# CI has no Kafka distribution, so it only checks that pytest can load the interoperability tests.
+	$(PYTEST) --collect-only --quiet --quiet Tests/Interop
 	$(BIOME) check --error-on-warnings
 	swift format lint --strict --parallel --recursive Package.swift Sources Tests docs/examples/streams
 	$(ACTIONLINT) .github/workflows/*.yml
@@ -323,8 +325,9 @@ failover-bench: $(if $(BINARY),,build) python java ## failover per partition; KA
 	  PYTHONPATH=Tests/Integration $(PYTHON) -m support.clients.client_failover $(if $(TRIALS),--trials $(TRIALS)) $(if $(JOBS),--jobs $(JOBS)) \
 	  $(if $(FAULTS),--faults $(FAULTS)) $(if $(CLIENTS),--clients $(CLIENTS))
 
-counts: executables python ## count instructions and allocations per request; RECORD=1 updates the baseline for CI
-	MARTLET_BINARY=$(abspath $(TESTED)) $(PYTHON) Tests/Bench/counts.py debug $(if $(RECORD),--record)
+counts: EXTENDED_PACKAGES = valgrind
+counts: $(if $(BINARY),,executables) python ## count instructions and allocations per request; RECORD=1 updates the baseline, BINARY=path selects another build
+	MARTLET_BINARY=$(abspath $(or $(BINARY),$(TESTED))) $(PYTHON) Tests/Bench/counts.py $(if $(RECORD),--record)
 
 console-screenshots: EXTENDED_PACKAGES += fonts-inter fonts-dejavu-core pngquant
 console-screenshots: executables python ## retake the console's pictures in docs/images; ALL=directory saves every page in both themes instead

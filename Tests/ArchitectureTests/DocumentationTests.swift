@@ -37,6 +37,24 @@ struct DocumentationTests {
         }
     }
 
+    @Test func `the tools, the clients, the Helm chart and the changelog state the same version`()
+        throws
+    {
+        let chart = try #require(tree.text("docker/helm/martlet/Chart.yaml"))
+        let chartLines = chart.split(separator: "\n")
+        let line = try #require(chartLines.first { $0.hasPrefix("appVersion: ") })
+        let version = line.dropFirst("appVersion: ".count)
+        #expect(chartLines.contains("version: \(version)"))
+        for path in [
+            "Sources/Tools/ToolKit/CommandLine/ProductVersion.swift",
+            "Sources/Client/ClientCore/Network/ApiVersionsExchange.swift",
+            "Sources/Server/ServerCore/Peers/PeerAPIVersions.swift", "docs/CHANGELOG.md",
+        ] {
+            let file = try #require(tree.files.first { $0.path == path })
+            #expect(!file.lines(with: String(version)).isEmpty, "\(path) lacks version \(version)")
+        }
+    }
+
     @Test func `the index of the decision records links to every record`() throws {
         let index = try #require(tree.files.first { $0.path == "docs/decisions/README.md" })
         let linked = Set(index.lines.flatMap(links).map { resolved($0, from: index) })

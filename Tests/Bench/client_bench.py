@@ -38,7 +38,7 @@ def rates(cluster, topic, size, librdkafka):
     """Returns the thousands of records per CPU-second of each operation and library, in one run."""
     count = int(RECORDS[size] * SCALE)
     commands = {
-        "MartletClient": lambda way: [program("ClientBench"), way, f"partitions={PARTITIONS}"],
+        "MartletClient": lambda way: [program("ClientBench", "release"), way, f"partitions={PARTITIONS}"],
         "librdkafka": lambda way: [librdkafka, way, "log_level=0"],
     }
     results = {}

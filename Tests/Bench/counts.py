@@ -1,10 +1,10 @@
 """Counts the broker's instructions (callgrind) and allocations (counted.c) per request.
 
-usage: counts.py debug|release [--record]
+usage: counts.py [--record]
 
-The script sends six fixed requests repeatedly, one at a time. If a count exceeds the baseline in counts.tsv for this
-build configuration by more than the tolerance, it reports the request and exits with status 1. With --record it writes
-the counts to counts.tsv.
+The script sends six fixed requests repeatedly, one at a time. If a count exceeds the baseline in counts.tsv for the
+build profile of MARTLET_BINARY by more than the tolerance, the script reports the request and exits with status 1. With
+--record, the script writes the counts to counts.tsv.
 """
 
 import argparse
@@ -28,6 +28,7 @@ from support.cluster import BINARY, Cluster  # noqa: E402
 from usage import allocations  # noqa: E402
 
 RECORDED = os.path.join(HERE, "counts.tsv")
+RECORD_COMMAND = f"make counts RECORD=1 BINARY={os.path.relpath(BINARY)}"
 HEAD = "build\trequest\tinstructions\tallocations"
 # Tolerance factors for instructions and allocations, above the variation observed between runs of one build. In a debug
 # build each wake-up also allocates, and the number of wake-ups depends on timing.
@@ -158,24 +159,24 @@ def measure():
     return {name: (instructions[name], allocated[name]) for name in instructions}
 
 
-def read(kind):
-    """Returns the baseline in counts.tsv for this build configuration."""
+def read(profile):
+    """Returns the baseline in counts.tsv for a build profile."""
     with open(RECORDED) as file:
         rows = [line.rstrip("\n").split("\t") for line in file][1:]
-    return {name: (float(i), float(a)) for build, name, i, a in rows if build == kind}
+    return {name: (float(i), float(a)) for build, name, i, a in rows if build == profile}
 
 
-def record(kind, found):
+def record(profile, found):
     with open(RECORDED) as file:
-        kept = [line.rstrip("\n") for line in file if line.split("\t")[0] not in ("build", kind)]
-    kept += [f"{kind}\t{name}\t{i:.0f}\t{a:.0f}" for name, (i, a) in found.items()]
+        kept = [line.rstrip("\n") for line in file if line.split("\t")[0] not in ("build", profile)]
+    kept += [f"{profile}\t{name}\t{i:.0f}\t{a:.0f}" for name, (i, a) in found.items()]
     with open(RECORDED, "w") as file:
         file.write("\n".join([HEAD, *sorted(kept)]) + "\n")
 
 
-def compare(kind, found):
+def compare(profile, found):
     """Prints the counts next to the baseline, and returns the names of the requests that exceed the tolerance."""
-    recorded, (more_instructions, more_allocations) = read(kind), TOLERANCES[kind]
+    recorded, (more_instructions, more_allocations) = read(profile), TOLERANCES[profile]
     worse, better = [], []
     print(f"{'cost per request':30} {'instructions':>13} {'recorded':>10} {'allocations':>12} {'recorded':>10}")
     for name, now in found.items():
@@ -187,13 +188,12 @@ def compare(kind, found):
         elif now[0] * more_instructions < before[0]:
             better.append(name)
     if better:
-        print(f"Improved: {', '.join(better)}. Update the baseline with: make counts RECORD=1")
+        print(f"Improved: {', '.join(better)}. Update the baseline with: {RECORD_COMMAND}")
     return worse
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("kind", choices=["debug", "release"], help="how the binary was built")
     parser.add_argument("--record", action="store_true", help="write the counts to counts.tsv")
     options = parser.parse_args()
     # Turn SIGTERM into a normal exit, so that cleanup stops the node.
@@ -201,12 +201,15 @@ def main():
     if platform.machine() != "x86_64":
         print("The baseline is for x86-64 only, so the comparison is skipped.")
         return 0
+    profile = subprocess.check_output([BINARY, "version"], text=True).split()[-2]
+    if profile not in TOLERANCES:
+        sys.exit(f"{BINARY} has the {profile} profile, which has no baseline. Use a debug or a release build.")
     found = measure()
-    worse = compare(options.kind, found)
+    worse = compare(profile, found)
     if options.record:
-        record(options.kind, found)
+        record(profile, found)
     elif worse:
-        print(f"Regressed: {', '.join(worse)}. If this is intended, run: make counts RECORD=1", file=sys.stderr)
+        print(f"Regressed: {', '.join(worse)}. If this is intended, run: {RECORD_COMMAND}", file=sys.stderr)
         return 1
     return 0
 

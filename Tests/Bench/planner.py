@@ -111,7 +111,9 @@ def measure(report, runs):
     """Adds the planning times, the moves relative to their lower bound, and the heartbeat latency to `report`."""
     seconds, ratios = collections.defaultdict(list), {}
     for _ in range(runs):
-        done = subprocess.run([program("PlannerBench")], capture_output=True, text=True, timeout=LIMIT, check=True)
+        done = subprocess.run(
+            [program("PlannerBench", "release")], capture_output=True, text=True, timeout=LIMIT, check=True
+        )
         for name, elapsed, copies, lower_bound in (line.split("\t") for line in done.stdout.splitlines()):
             seconds[name].append(float(elapsed))
             ratios[name] = int(copies) / int(lower_bound)

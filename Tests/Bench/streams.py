@@ -20,6 +20,7 @@ from confluent_kafka import Consumer, Producer, TopicPartition
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "Interop"))
 
 import distribution  # noqa: E402
+from support.clients.swift_client import program  # noqa: E402
 from support.cluster import Cluster  # noqa: E402
 from support.streams.streams_application import SINGLE_NODE, Instance  # noqa: E402
 from usage import compiler_cpu, cpu, reset_peak, status  # noqa: E402
@@ -107,6 +108,7 @@ class Application:
     """A running application, and a client that reads the offsets of its group."""
 
     def __init__(self, cleanup, cluster, name, workload, properties, command=None):
+        command = command or [program("StreamsScenarios", "release")]
         self.name, self.input = name, properties["test.input"]
         cluster.create_topic(f"{name}-out", PARTITIONS)
         self.client = Consumer(

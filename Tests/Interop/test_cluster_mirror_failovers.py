@@ -15,7 +15,6 @@ import subprocess
 import tempfile
 import time
 
-import pytest
 from confluent_kafka import OFFSET_BEGINNING, Consumer, KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
@@ -75,7 +74,6 @@ class Results:
         return min(sizes["ledger"], sizes["counts"]) >= 2 * sizes["requests"]
 
 
-@pytest.mark.timeout(RUNS * 2 * TIMEOUT)
 class Failovers(InteropTest):
     def setUp(self):
         self.source = self.own(MixedCluster(1, **SETTINGS)).start(SOURCE)

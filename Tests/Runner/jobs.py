@@ -212,8 +212,8 @@ class Counts(Job):
     stop_signal = signal.SIGINT
     wants_namespaces = True
 
-    def __init__(self, binary, profile):
-        super().__init__("counts", [PYTHON, "Tests/Bench/counts.py", profile], MARTLET_BINARY=os.path.abspath(binary))
+    def __init__(self, binary):
+        super().__init__("counts", [PYTHON, "Tests/Bench/counts.py"], MARTLET_BINARY=os.path.abspath(binary))
 
 
 class ProcessTests(Job):

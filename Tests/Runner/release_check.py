@@ -56,8 +56,10 @@ def all_parts(fingerprint):
     ]
     return [
         Part("build", ["make", "deps", "build", "debug-build"]),
-        Part("lint", ["make", "lint"]),
+        # The part `unit` includes the architecture tests, for which `make lint` would relink the test executable.
+        Part("lint", ["make", "lint-sources"]),
         Part("unit", ["make", "unit"]),
+        Part("fixed-seeds", [*stages, "swarm", "seeds"]),
         Part("counts", [*stages, "counts"]),
         Part("core", [*stages, "core"]),
         Part("extended", [*stages, "extended"], needs_root),

@@ -4,7 +4,8 @@ The name is one of the following:
 
 - a Swift test target, such as RaftTests, or a Swift suite, such as QuorumStateTests;
 - a Python test module or class, such as test_failover or Failover, or a pytest ID with a path;
-- any part of the name of a Swift or Python test function.
+- any part of the name of a Swift or Python test function;
+- the name or the path of a module of the interoperability, package, container or Kubernetes tests.
 """
 
 import argparse
@@ -25,6 +26,13 @@ from jobs import PYTHON, SwiftTests
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROCESS_TESTS = pathlib.Path("Tests/Integration")
 SWIFT_TEST_TARGETS = ("Tests/*Tests", "Tests/*/*Tests", "docs/examples/*/*Tests")
+# These suites need more than a debug build, so each suite has a make target that prepares and runs its tests.
+SUITE_TARGETS = {
+    "Tests/Interop": "interop",
+    "Tests/Distribution": "dist-test",
+    "Tests/Docker": "docker-test",
+    "Tests/Kubernetes": "kubernetes-test",
+}
 
 
 class Selection(typing.NamedTuple):
@@ -66,6 +74,19 @@ def python_tests(name):
     # A test method can be inherited from a class of the support package, so pytest selects the methods.
     found = [module for module in modules if re.search(rf"def (?=test_)\w*{text}", with_support_code([module]))]
     return Selection(found, [*map(str, found), "-k", name])
+
+
+def suite_arguments(name):
+    """Returns the arguments of `make` that run a module of another suite, or None if the name selects no such module.
+
+    If a module of the process tests has the same name, only the path selects the module of the other suite.
+    """
+    is_ambiguous = any(module.stem == name for module in PROCESS_TESTS.rglob("test_*.py"))
+    for folder, target in SUITE_TARGETS.items():
+        for module in pathlib.Path(folder).glob("test_*.py"):
+            if name == str(module) or name == module.stem and not is_ambiguous:
+                return [target, f"TESTS={module.stem}"]
+    return None
 
 
 def with_support_code(modules):
@@ -110,6 +131,8 @@ def main():
     parser.add_argument("name")
     options = parser.parse_args()
     os.chdir(ROOT)
+    if arguments := suite_arguments(options.name):
+        return subprocess.call(["make", "--no-print-directory", *arguments])
     swift = swift_tests(options.name)
     # The names of Python tests contain no spaces, and the names of Swift targets and suites end with "Tests".
     is_swift = " " in options.name or options.name.endswith("Tests") and swift.units

@@ -54,7 +54,8 @@ def process_tests(options):
     if not tiers:
         return []
     deadline = time.time() + 60 * options.minutes * PROCESS_TESTS_SHARE
-    return [ProcessTests("processes", options.binary, [*selections[tiers], f"--deadline={deadline}"])]
+    name = tiers[0] if len(tiers) == 1 else "processes"
+    return [ProcessTests(name, options.binary, [*selections[tiers], f"--deadline={deadline}"])]
 
 
 def after(prerequisite, job):
@@ -92,7 +93,7 @@ def plan(options):
         computations += [Seeds(selection, is_deferrable=True) for selection in DEFERRABLE_SEEDS]
     if "counts" in options.stages:
         # On a busy machine, the requests take longer, and the node's timers add more instructions to each count.
-        exclusive.append(Counts(options.binary, "release" if "/release/" in options.binary else "debug"))
+        exclusive.append(Counts(options.binary))
     if "interop" in options.stages:
         exclusive.append(ProcessTests("interop", options.binary, ["Tests/Interop"]))
     # The process tests start before the background jobs, so that the scheduler limits the number of background jobs.

@@ -139,6 +139,11 @@ class SelectionByName(unittest.TestCase):
         for name in "test_runner", "SelectionByName", "selects_only_the_module_that", f"{module}::SelectionByName":
             self.assertEqual(run_by_name.python_tests(name).units, [module], name)
 
+    def test_a_module_of_another_suite_selects_the_make_target_of_that_suite(self):
+        self.assertEqual(run_by_name.suite_arguments("test_compose"), ["docker-test", "TESTS=test_compose"])
+        self.assertEqual(run_by_name.suite_arguments("Tests/Interop/test_tools.py"), ["interop", "TESTS=test_tools"])
+        self.assertIsNone(run_by_name.suite_arguments("test_tools"))
+
     def test_an_unknown_name_selects_no_test(self):
         self.assertEqual(run_by_name.swift_tests("unknown.*").units + run_by_name.python_tests("unknown.*").units, [])
 

@@ -10,13 +10,15 @@ import hashlib
 import os
 import pathlib
 import platform
+import runpy
 import stat
 import sys
 import time
 import zipfile
 
 SOURCES = pathlib.Path(__file__).resolve().parent
-TAG = f"py3-none-manylinux_2_34_{platform.machine()}"
+GLIBC_VERSION = runpy.run_path(SOURCES.parent / "check_portability.py")["VERSIONS_MAX"]["GLIBC"]
+TAG = f"py3-none-manylinux_{GLIBC_VERSION.replace('.', '_')}_{platform.machine()}"
 # The ZIP format cannot represent a time before 1980.
 TIME_MIN = 315_532_800
 

@@ -6,7 +6,7 @@ The scenarios and their assertions are in Tests/Client/ClientScenarios.
 import os
 import subprocess
 
-from support.cluster import BINARY, ROOT, run
+from support.cluster import ROOT, run
 
 TIMEOUT = 240
 # The settings of a single node that can run every scenario.
@@ -26,12 +26,12 @@ SETTINGS = {
 }
 
 
-def program(name):
-    """Returns the path of a test program, which is beside the binary under test or in the debug build."""
-    for directory in os.path.dirname(BINARY), os.path.join(ROOT, ".build", "debug"):
-        if os.path.exists(path := os.path.join(directory, name)):
-            return path
-    raise AssertionError(f"{name} has not been built. Run: make executables")
+def program(name, profile="debug"):
+    """Returns the path of a test program. The tests use the debug build, and the benchmarks use the release build."""
+    path = os.path.join(ROOT, ".build", profile, name)
+    if not os.path.exists(path):
+        raise AssertionError(f"{path} has not been built. Run: make {'executables' if profile == 'debug' else 'bench'}")
+    return path
 
 
 def run_scenario(name, cluster, **properties):

@@ -168,13 +168,14 @@ PEOPLE = {
     "changes": """INSERT INTO people VALUES (3, 'Cy', 5); UPDATE people SET age = 31 WHERE id = 1;
                   BEGIN; UPDATE people SET id = 4 WHERE id = 2; DELETE FROM people WHERE id = 3; COMMIT;""",
 }
+# Debezium merges the schemas of an array's elements in a random order. In `items`, every order has the same result.
 OUTBOX = {
     "setup": """CREATE TABLE outbox (id int PRIMARY KEY, aggregatetype text NOT NULL, aggregateid text, type text,
                                      payload jsonb, at timestamp);""",
     "changes": """INSERT INTO outbox VALUES
                       (1, 'order', 'o1', 'Created', '{"n": 1, "big": 5000000000, "x": 1.5, "none": null,
-                        "items": [{"a": 1}, {"b": "c"}], "tags": ["t"], "empty": [], "in": {"ok": true}}',
-                       '2020-01-01'),
+                        "items": [{"a": 1}, {"a": 2, "b": "c"}, {"a": 3}], "tags": ["t"], "empty": [],
+                        "in": {"ok": true}}', '2020-01-01'),
                       (2, 'order', 'o2', 'Deleted', NULL, '2020-01-02');
                   UPDATE outbox SET type = 'x'; DELETE FROM outbox;""",
 }
