@@ -84,12 +84,25 @@ final class BucketAttachment {
         }
         // A node or the store may fail while the leaders index the segments.
         store.faults.failurePercent = cluster.pick([0, 15])
+        if cluster.isChosen(oneIn: 2) { interruptIndexing() }
         cluster.wait(0...600)
         if cluster.isChosen(oneIn: 2) { cluster.pick(cluster.nodes).losePower() }
         cluster.wait(0...600)
         store.faults = SimulatedObjectStore.Faults()
         cluster.healAllFaults()
         return cluster.waitUntil("the topics are created") { admin.isIdle }
+    }
+
+    /// Makes the store unavailable after a random number of downloads, and waits until the leaders have retried. The
+    /// index may then contain only the first segments of a partition.
+    private func interruptIndexing() {
+        var remainingDownloads = cluster.randomInt(1...100)
+        store.onRead = { [store] _ in
+            remainingDownloads -= 1
+            if remainingDownloads == 0 { store.faults.failurePercent = 100 }
+        }
+        defer { store.onRead = nil }
+        cluster.wait(2_000...4_000)
     }
 
     private func read(_ workloads: [Workload]) -> [TopicPartition: [(offset: Offset, text: String)]]

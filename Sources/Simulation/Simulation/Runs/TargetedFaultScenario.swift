@@ -148,27 +148,29 @@ public final class TargetedFaultScenario {
         advance(milliseconds: 500...1_000)
     }
 
-    /// Isolates the quorum leader when it appends a voter set, and requests another change from it (KIP-853).
+    /// Requests a voter change from the quorum leader while the previous voter set is uncommitted (KIP-853).
+    ///
+    /// The disks of the leader and of the new voter stall, so the voter set cannot be committed. The third voter keeps
+    /// fetching, because the leader removes a voter only while a majority of the remaining voters is active.
     private func changeVotersConcurrently() {
         guard let leader = cluster.controller else {
             return cluster.checker.report(.clusterRecovers, "the quorum has no leader")
         }
-        let voter = cluster.nodes.filter { $0 !== leader }[cluster.randomInt(0...1)].asVoter
-        let admin = workload.admin
+        let node = cluster.nodes.filter { $0 !== leader }[cluster.randomInt(0...1)]
+        let (voter, admin) = (node.asVoter, workload.admin)
         cluster.checker.setVoterCount(cluster.nodes.count - 1)
         admin.removeVoter(voter)
         waitUntil("the voter is removed") { admin.isIdle }
         advance(milliseconds: 200...1_000)
         var appendingLeader: BrokerID?
         cluster.checker.onVoterSetAppended { appendingLeader = $0 }
+        let stall = Duration.milliseconds(cluster.randomInt(1_000...3_000))
+        for disk in [leader.disk, node.disk] { disk.stall(for: stall) }
         admin.addVoter(voter, waitsForCommit: false)
         waitUntil("the leader has appended the voter set") { appendingLeader != nil }
         guard let appendingLeader else { return }
-        cluster.isolate(cluster[Int(appendingLeader.rawValue)])
         let secondAdmin = SimulatedAdmin(on: cluster.makeClient(), timeline: cluster.timeline)
         secondAdmin.removeVoter(voter, through: appendingLeader, attemptsMax: 5)
-        advance(milliseconds: 500...3_000)
-        cluster.heal()
         waitUntil("both voter changes have ended") { admin.isIdle && secondAdmin.isIdle }
         admin.addVoter(voter)
         waitUntil("the voter is added") { admin.isIdle }

@@ -259,7 +259,10 @@ extension TargetedTieringScenario {
             return 0
         }
         var segments: Set<Substring> = []
-        tiered.store.onRead = { segments.insert($0.prefix { $0 != "." }) }
+        tiered.store.onRead = { name in
+            // The brokers also read the object with the cluster ID, which is not in the folder of a partition.
+            if name.contains("/") { segments.insert(name.prefix { $0 != "." }) }
+        }
         defer { tiered.store.onRead = nil }
         var topic = FetchRequest.FetchTopic(
             topic: partition.topic,
