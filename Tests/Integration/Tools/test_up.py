@@ -402,6 +402,21 @@ class Fixture(FixtureTestCase):
         parent.kill()
         self.assert_nothing_is_left()
 
+    def test_a_fixture_ends_when_its_parent_exits_while_the_directories_are_formatted(self):
+        script = '"$@" & until [ -d "$TMPDIR"/martlet-*/node-1 ]; do :; done'
+        self.assertEqual(self.start("--nodes", "3", prefix=["bash", "-c", script, "bash"]).wait(LIMIT), 0)
+        self.assert_nothing_is_left()
+
+    def test_a_fixture_fails_if_another_process_has_killed_a_node(self):
+        process = self.start("--nodes", "1")
+        self.description(process)
+        (node,) = set(self.processes()) - {process.pid}
+        os.kill(node, signal.SIGKILL)
+        self.assertTrue(select.select([process.stderr], [], [], LIMIT)[0], "The fixture has reported no error.")
+        self.assertIn("node 1 ended with code 137", process.stderr.readline())
+        process.terminate()
+        self.assertEqual(process.wait(LIMIT), 1)
+
     def test_a_fixture_ends_when_its_standard_output_is_closed(self):
         process = self.start("--nodes", "1")
         self.description(process)

@@ -45,7 +45,8 @@ struct LocalClusterSupervisor {
     /// The schema registry of each site.
     private let registries: [LocalSchemaRegistry]
     private let events = AsyncStream.makeStream(of: Event.self)
-    private let parent = HostProcess.parentID
+    /// The ID of the process that started `martlet up`. A test fixture ends when that process exits.
+    private let parent: Int32
     private let launched = SystemClock.monotonic()
     private var nodes: [Int32: NodeState] = [:]
     /// The observed state of each site.
@@ -59,13 +60,14 @@ struct LocalClusterSupervisor {
 
     init(
         plan: LocalClusterLayout, program: String, overrides: [String], host: ToolContext,
-        runtime: ClientRuntime
+        runtime: ClientRuntime, parent: Int32
     ) {
         self.plan = plan
         self.program = program
         self.overrides = overrides
         self.host = host
         self.runtime = runtime
+        self.parent = parent
         registries = plan.sites.map { LocalSchemaRegistry($0) }
         changes = plan.sites.map { _ in ClusterChangeTracker() }
     }
@@ -237,7 +239,8 @@ struct LocalClusterSupervisor {
     private mutating func exited(_ node: LocalClusterLayout.Node, code: Int32) {
         let wasKilledHere = if case .killing = nodes[node.id] { true } else { false }
         nodes[node.id] = .exited(code: code)
-        let isKilled = code == Self.killedCode && (!isStopping || wasKilledHere)
+        // A user may kill a node from another terminal. In a test fixture, that signal counts as a crash.
+        let isKilled = code == Self.killedCode && (wasKilledHere || !isStopping && !plan.isFixture)
         if code != 0, !isKilled {
             exitCode = ExitCode.failure
             host.output.error("node \(node.id) ended with code \(code), see \(node.log)")

@@ -143,6 +143,8 @@ package enum UpCommand: Tool {
         _ plan: LocalClusterLayout, _ arguments: Arguments, _ runtime: ClientRuntime,
         on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
+        // The parent may exit while the files are being written, and this process then has another parent.
+        let parent = HostProcess.parentID
         let program: String
         do { program = try HostProcess.executablePath() } catch {
             throw .failed("The executable is missing: \(error.reason)")
@@ -154,7 +156,7 @@ package enum UpCommand: Tool {
         if arguments.has("tiered") { try plan.enableTieredStorage(host) }
         var supervisor = LocalClusterSupervisor(
             plan: plan, program: program, overrides: arguments.values("override"), host: host,
-            runtime: runtime)
+            runtime: runtime, parent: parent)
         return await supervisor.run()
     }
 

@@ -139,7 +139,7 @@ class Cluster:
 
         problem = (
             f"Partition {partition} of topic {topic!r} has no available leader after {timeout} s. "
-            "Check that the partition exists, and that a majority of the nodes is running."
+            "Check that the partition exists, that a majority of the nodes is running, and that no node has crashed."
         )
         return _wait_for(agreed_leader, timeout, problem)
 
@@ -172,7 +172,9 @@ class Cluster:
             selector.register(self._process.stdout, selectors.EVENT_READ)
             line = self._process.stdout.readline() if selector.select(_START_TIMEOUT_SECONDS) else b""
         if not line:
-            raise ClusterError(f"The cluster did not start.\n{self._error_output()}")
+            # The file for standard error stays empty if its file system is full.
+            hint = f"`martlet up` has printed no error. Check that {tempfile.gettempdir()} has free space."
+            raise ClusterError(f"The cluster did not start.\n{self._error_output() or hint}")
         return json.loads(line)
 
     def _end_process(self) -> str:
@@ -190,6 +192,8 @@ class Cluster:
         return self._errors.read()
 
     def _request(self, action: str, node: int) -> None:
+        if node not in self.nodes:
+            raise ClusterError(f"There is no node {node!r}. The node IDs are {sorted(self.nodes)}.")
         command = [self._binary, "up", "--dir", self._directory, f"--{action}", str(node)]
         done = subprocess.run(command, capture_output=True, text=True, timeout=_TIMEOUT_SECONDS)
         if done.returncode != 0:
