@@ -250,7 +250,8 @@ class ResultCache:
         self.lock = threading.Lock()
         digest = hashlib.sha256()
         for path in sorted([TREE / "Package.swift", *(TREE / "Sources").rglob("*")]):
-            if path.is_file():
+            # The architecture tests ensure that the simulator does not depend on the command-line tools.
+            if path.is_file() and not path.is_relative_to(TREE / "Sources" / "Tools"):
                 digest.update(str(path.relative_to(TREE)).encode() + b"\0" + path.read_bytes())
         self.sources = digest.hexdigest()
         self.known = {}

@@ -67,7 +67,7 @@ class Readme(Page):
     def test_every_file_and_test_named_in_the_testing_docs_exists(self):
         commands = "\n".join(command for page in TESTING_PAGES for command in sum(blocks(page).values(), []))
         files = re.findall(r"\bTests/[\w/.]+", commands)
-        self.assertLessEqual({"Tests/Bench/counts.py"}, set(files))
+        self.assertLessEqual({"Tests/Mutants/mutants.py"}, set(files))
         for file in files:
             self.assertTrue(os.path.exists(os.path.join(ROOT, file)), file)
         tests = re.findall(r"\b(Tests/[\w/]+\.py)::(\w+)::(test_\w+)", commands)
