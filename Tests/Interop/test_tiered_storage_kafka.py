@@ -4,7 +4,7 @@ import json
 import os
 import tempfile
 
-from confluent_kafka import TopicPartition
+from confluent_kafka import KafkaError, KafkaException, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 import aiven
@@ -76,8 +76,18 @@ class TieredReplacement(InteropTest):
         self.start += 1
         admin = AdminClient(self.cluster.client)
         offsets = [TopicPartition("orders", each, self.start) for each in range(PARTITIONS)]
-        for deletion in admin.delete_records(offsets, request_timeout=TIMEOUT).values():
-            self.assertEqual(deletion.result().low_watermark, self.start)
+
+        def delete():
+            deletions = admin.delete_records(offsets, request_timeout=TIMEOUT).values()
+            try:
+                return [deletion.result().low_watermark for deletion in deletions]
+            except KafkaException as exception:
+                # librdkafka does not retry DeleteRecords, and a broker may not have applied the last leader election.
+                if exception.args[0].code() != KafkaError.NOT_LEADER_FOR_PARTITION:
+                    raise
+                return None
+
+        self.assertEqual(wait_until("the leaders to delete the record", delete), [self.start] * PARTITIONS)
 
     def write_and_tier(self):
         """Writes a committed and an aborted transaction, and waits until no broker has a closed segment left."""
