@@ -90,10 +90,6 @@ package final class ClientConnection: ConnectionHandler {
     private var isStartingLastRequest = false
     /// Fetch requests that are waiting for records.
     private var parkedFetches: [any ParkedFetch] = []
-    /// True once the broker has rejected an idempotent producer's batch because the topic was unknown.
-    /// `RetriableErrorTracker` never sees such a rejection, so later batches on this connection carry this flag to
-    /// their partitions (decision 0490).
-    package var hasUnknownTopicRejection = false
     package var usage = ConnectionUsage()
     /// The client's principal and authentication state.
     package var identity: ClientIdentity

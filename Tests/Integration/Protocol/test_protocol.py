@@ -189,13 +189,10 @@ class Protocol(unittest.TestCase):
         # The second batch of each producer arrives after the topic exists.
         self.assertEqual([sent(connection, 7_001, n) for n in (1, 0, 1, 0, 2)], [NOT_LEADER] + [NONE] * 4)
         self.assertEqual([sent(connection, 7_002, n) for n in (501, 500, 501)], [NOT_LEADER] + [NONE] * 2)
-        # On another connection in leader epoch 0, no earlier batch can have failed unnoticed. As in Kafka, an unknown
-        # producer may then start at any sequence, because its state may have expired.
-        self.assertEqual(sent(self.connect(leader), 7_007, 5), NONE)
-        self.assertEqual(self.offsets(connection, topic, -1).offset, 7)
+        self.assertEqual(self.offsets(connection, topic, -1).offset, 6)
 
-    def test_new_leader_rejects_a_batch_that_has_overtaken_the_first_batch_of_its_producer(self):
-        """librdkafka can send its second batch to the new leader before it has queued the first batch for a retry."""
+    def test_new_leader_accepts_any_sequence_number_from_an_unknown_producer(self):
+        """The state of the producer may have expired. KafkaJS loses records if a healthy leader returns an error."""
         topic = self.topic()
         self.write(topic, 1)
         former_leader = self.leader(topic)[0]
@@ -206,10 +203,9 @@ class Protocol(unittest.TestCase):
             return self.produce(connection, topic, -1, producer=(producer, sequence))[1].error_code
 
         leader = self.eventually(lambda: next((each for each in connections if sent(each, 7_004, 0) == NONE), None))
-        self.assertEqual([sent(leader, 7_005, n) for n in (1, 2, 0, 1, 2)], [NOT_LEADER] * 2 + [NONE] * 3)
-        # A producer whose state has expired has no earlier batch, so it retries the same batch.
-        self.assertEqual([sent(leader, 7_006, n) for n in (5, 6, 5, 6)], [NOT_LEADER] * 2 + [NONE] * 2)
-        self.assertEqual(self.offsets(leader, topic, -1).offset, 7)
+        self.assertEqual(self.produce(leader, "missing", -1, producer=(7_005, 4))[1].error_code, UNKNOWN_TOPIC)
+        self.assertEqual([sent(leader, 7_005, n) for n in (5, 6)], [NONE] * 2)
+        self.assertEqual(self.offsets(leader, topic, -1).offset, 4)
 
     def test_batches_pipelined_after_a_retriable_error_get_the_same_error(self):
         """After a sequence error, librdkafka would duplicate records that other leaders could not acknowledge."""
@@ -217,13 +213,14 @@ class Protocol(unittest.TestCase):
         leader, _ = self.leader(topic)
         connection = self.connect(leader)
 
-        def sent(sequence):
-            return self.produce(connection, topic, -1, producer=(7_003, sequence))[1].error_code
+        def sent(sequence, producer=7_003):
+            return self.produce(connection, topic, -1, producer=(producer, sequence))[1].error_code
 
         self.assertEqual(sent(0), NONE)
         self.down(next(n for n in self.cluster.nodes if n != leader))
         self.eventually(lambda: len(self.described(topic, connection).partitions[0].isr_nodes) == 2)
-        self.assertEqual(sent(1), NOT_ENOUGH_REPLICAS)
+        # The partition has no state for the producers 7006 and 7007.
+        self.assertEqual([sent(1), sent(0, 7_006), sent(40, 7_007)], [NOT_ENOUGH_REPLICAS] * 3)
         run(
             "configs",
             "--bootstrap-server",
@@ -240,6 +237,8 @@ class Protocol(unittest.TestCase):
         self.eventually(lambda: self.produce(connection, topic, -1)[1].error_code == NONE)
         self.assertEqual([sent(n) for n in (2, 3, 1, 2, 3)], [NOT_ENOUGH_REPLICAS] * 2 + [NONE] * 3)
         self.assertEqual(sent(5), OUT_OF_ORDER_SEQUENCE)
+        self.assertEqual([sent(n, 7_006) for n in (1, 2, 0, 1, 2)], [NOT_ENOUGH_REPLICAS] * 2 + [NONE] * 3)
+        self.assertEqual([sent(n, 7_007) for n in (40, 41)], [NONE] * 2)
 
     # Fetch
 

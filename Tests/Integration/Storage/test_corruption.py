@@ -57,6 +57,9 @@ class Corruption(unittest.TestCase):
                 partition=0,
                 on_delivery=lambda error, _: failed.append(error) if error else None,
             )
+            if number == first:
+                # librdkafka can lose its first batch in a leader change if a second batch is queued (decision 0490).
+                producer.flush(60)
         self.assertEqual(producer.flush(60), 0)
         self.assertEqual(failed, [])
 

@@ -18,7 +18,11 @@ def longest_gap(times, since, until):
 
 
 class Load:
-    """An idempotent acks=all producer in a thread of its own."""
+    """An idempotent acks=all producer in a thread of its own.
+
+    The producer sends its second record to a partition only after the delivery report of its first record. librdkafka
+    can otherwise lose the first batch in a leader change, with Kafka as with Martlet (decision 0490).
+    """
 
     def __init__(self, bootstrap, topic, partitions, name="p", rate=2000, **settings):
         self.topic = topic
@@ -29,6 +33,7 @@ class Load:
         self.times = []  # monotonic times of acknowledgements
         self.partition_times = collections.defaultdict(list)  # the same by partition
         self.failed = []
+        self.reported = set()  # the partitions that have had a delivery report
         self.sent = collections.Counter()
         self.producer = Producer(
             {
@@ -49,6 +54,7 @@ class Load:
 
     def _delivered(self, error, message):
         number = int(message.value().split(b":")[1])
+        self.reported.add(message.partition())
         if error is not None:
             self.failed.append((message.partition(), number, str(error)))
             return
@@ -64,6 +70,10 @@ class Load:
             partition = turn % self.partitions
             turn += 1
             number = self.sent[partition]
+            if number == 1 and partition not in self.reported:
+                self.producer.poll(self.interval)
+                following = time.monotonic()
+                continue
             value = f"{self.name}:{number}".encode()
             try:
                 self.producer.produce(self.topic, value, partition=partition, on_delivery=self._delivered)

@@ -23,7 +23,7 @@ struct FileDescriptorLimiterTests {
             index: 0, key: replica.partition.key, records: try VirtualReplica.batch(of: 1, from: 0))
         switch replica.partition.append(part, acknowledgement: .leader, version: 9) {
         case .appended(let outcome, _), .rejected(let outcome): return outcome.error
-        case .needsBackgroundValidation, .needsSchemaRefresh, .needsProducerRetry:
+        case .needsBackgroundValidation, .needsSchemaRefresh:
             return .unknownServerError
         }
     }

@@ -1,129 +1,153 @@
 import Model
+import Ports
 import TestSupport
 import Testing
 
 @testable import Replicas
 
-@Suite("Sequence errors after a retriable produce error")
+@Suite("Batches behind a retriable produce error")
 struct RetriableErrorTrackerTests {
+    private static let gap = ErrorCode.outOfOrderSequenceNumber
+
     private var tracker = RetriableErrorTracker()
-    private let key = RetriableErrorTracker.Key(
-        partition: PartitionKey(TopicID(UUID(high: 1, low: 1)), 0), producer: 7)
-    private let attempt = RetriableErrorTracker.Attempt(baseSequence: 0, leaderEpoch: .zero)
+    private var key = Self.key(producer: 7)
+    private var now = Instant(nanoseconds: 0)
+    private var producerEpoch: Int16 = 0
 
-    private mutating func reportedErrors(_ reasons: ErrorCode...) -> [ErrorCode] {
-        reasons.map { tracker.recordRejection(key, attempt, for: $0) }
+    private static func key(producer: Int) -> RetriableErrorTracker.Key {
+        .init(
+            topic: .id(TopicID(UUID(high: 1, low: 1))), partition: 0,
+            producer: ProducerID(Int64(producer)))
     }
 
-    /// Returns, for each base sequence, whether a leader without state for the producer would append that batch.
-    /// Each rejection is recorded in the tracker.
-    private mutating func acceptances(of sequences: Int32..., epoch: Int32) -> [Bool] {
-        sequences.map { sequence in
-            let attempt = RetriableErrorTracker.Attempt(
-                baseSequence: sequence, leaderEpoch: LeaderEpoch(epoch))
-            guard
-                tracker.mayHaveOvertakenEarlierBatch(
-                    key, attempt, mayHaveUntrackedRejection: epoch > 0)
-            else { return true }
-            _ = tracker.recordRejection(key, attempt, for: .notLeaderOrFollower)
-            return false
+    /// Returns a batch of ten records.
+    private func batch(_ sequence: Int32) -> RetriableErrorTracker.Batch {
+        .init(producerEpoch: producerEpoch, baseSequence: sequence, nextSequence: sequence + 10)
+    }
+
+    /// Rejects a batch while the log ends at offset 100, and returns the error code that the producer receives.
+    @discardableResult
+    private mutating func reject(_ sequence: Int32, for reason: ErrorCode) -> ErrorCode {
+        tracker.recordRejection(
+            of: batch(sequence), key, for: reason, logEnd: Offset(100), now: now)
+    }
+
+    private func followsMissingBatch(_ sequence: Int32, epochStart: Int64 = 100) -> Bool {
+        tracker.followsMissingBatch(batch(sequence), key, epochStart: Offset(epochStart), now: now)
+    }
+
+    @Test
+    func `an unknown producer may start at any sequence number if no batch was rejected`() {
+        #expect(!followsMissingBatch(50))
+    }
+
+    @Test
+    mutating func `only the batch directly behind a rejected batch follows a missing batch`() {
+        reject(50, for: .notEnoughReplicas)
+        #expect([40, 50, 60, 70].map { followsMissingBatch($0) } == [false, false, true, false])
+    }
+
+    @Test
+    mutating func
+        `all batches in flight behind a retriable error get that error, not a sequence error`()
+    {
+        reject(0, for: .notEnoughReplicas)
+        for sequence: Int32 in [10, 20, 30, 40] {
+            #expect(followsMissingBatch(sequence))
+            #expect(reject(sequence, for: Self.gap) == .notEnoughReplicas)
         }
-    }
-
-    @Test
-    mutating func `the first leader of a partition accepts any sequence of an unknown producer`() {
-        #expect(acceptances(of: 5, epoch: 0) == [true])
+        #expect(!followsMissingBatch(0))
     }
 
     @Test
     mutating func
-        `a later leader accepts an unknown producer only with a retry of its oldest batch`()
+        `a producer that abandons a rejected batch has to retry its next batch only once`()
     {
-        #expect(acceptances(of: 5, 6, 7, 6, 5, epoch: 1) == [false, false, false, false, true])
+        reject(0, for: .notLeaderOrFollower)
+        #expect(reject(10, for: Self.gap) == .notLeaderOrFollower)
+        #expect(!followsMissingBatch(10))
+        #expect(reject(10, for: Self.gap) == Self.gap)
     }
 
     @Test
-    mutating func `an unknown producer's batch does not count as a retry in another leader epoch`()
-    {
-        #expect(acceptances(of: 5, epoch: 1) == [false])
-        #expect(acceptances(of: 5, 5, epoch: 3) == [false, true])
-    }
-
-    @Test
-    mutating func `an unknown producer that has abandoned its oldest batch is eventually accepted`()
-    {
-        #expect(
-            acceptances(of: 5, 6, 6, 6, 6, 6, 6, epoch: 1)
-                == Array(repeating: false, count: 6) + [true])
-    }
-
-    @Test(arguments: [ErrorCode.notEnoughReplicas, .messageTooLarge])
-    mutating func `an unknown producer's batch is rejected after a failure of an earlier batch`(
-        reason: ErrorCode
-    ) {
-        let earlier = RetriableErrorTracker.Attempt(baseSequence: 4, leaderEpoch: .zero)
-        for _ in 0..<2 {
-            _ = tracker.recordRejection(key, earlier, for: reason)
-            #expect(acceptances(of: 5, epoch: 0) == [false])
-        }
-        #expect(acceptances(of: 4, epoch: 0) == [true])
-    }
-
-    @Test
-    mutating func `a sequence number that has wrapped to 1 does not count as a retry`() {
-        #expect(acceptances(of: .max, 1, .max, epoch: 1) == [false, false, true])
+    mutating func `a rejection does not affect the batches of another producer epoch`() {
+        reject(0, for: .notLeaderOrFollower)
+        producerEpoch += 1
+        #expect(!followsMissingBatch(10))
+        #expect(reject(10, for: Self.gap) == Self.gap)
     }
 
     @Test
     mutating func
-        `in-flight batches after one with a retriable error get that error, not a sequence error`()
+        `a rejected batch does not count as missing if another leader may have appended it`()
     {
-        let gap = ErrorCode.outOfOrderSequenceNumber
+        reject(0, for: .notLeaderOrFollower)
         #expect(
-            reportedErrors(.notLeaderOrFollower, gap) == [
-                .notLeaderOrFollower, .notLeaderOrFollower,
-            ])
-        #expect(
-            reportedErrors(.notEnoughReplicas, gap) == [.notEnoughReplicas, .notEnoughReplicas])
+            [0, 100, 101].map { followsMissingBatch(10, epochStart: $0) } == [true, true, false])
     }
 
     @Test
-    mutating func `a batch sent after the producer saw a retriable error gets a sequence error`() {
-        let gap = ErrorCode.outOfOrderSequenceNumber
-        #expect(reportedErrors(.notLeaderOrFollower) == [.notLeaderOrFollower])
-        // At most five batches are in flight, so the producer sent the sixth after it received the error.
-        #expect(
-            reportedErrors(gap, gap, gap, gap, gap)
-                == Array(repeating: .notLeaderOrFollower, count: 4) + [gap])
-    }
-
-    @Test
-    mutating func
-        `OUT_OF_ORDER_SEQUENCE_NUMBER is returned again once the retried batch has been appended`()
-    {
-        _ = reportedErrors(.notLeaderOrFollower)
+    mutating func `a rejection has no effect once the retried batch has been appended`() {
+        reject(0, for: .notLeaderOrFollower)
         tracker.recordAppend(key)
         #expect(tracker.isEmpty)
-        #expect(reportedErrors(.outOfOrderSequenceNumber) == [.outOfOrderSequenceNumber])
+        #expect(reject(10, for: Self.gap) == Self.gap)
+    }
+
+    @Test
+    mutating func `a batch that failed with a non-retriable error does not affect the next batch`()
+    {
+        reject(0, for: .notLeaderOrFollower)
+        #expect(reject(0, for: .messageTooLarge) == .messageTooLarge)
+        #expect(!followsMissingBatch(10))
+        #expect(reject(10, for: Self.gap) == Self.gap)
     }
 
     @Test
     mutating func
-        `OUT_OF_ORDER_SEQUENCE_NUMBER is returned for a sequence gap after a non-retriable error`()
+        `a rejected batch is still missing after a non-retriable error of the next batch`()
     {
-        #expect(
-            reportedErrors(.notLeaderOrFollower, .messageTooLarge, .outOfOrderSequenceNumber)
-                == [.notLeaderOrFollower, .messageTooLarge, .outOfOrderSequenceNumber])
+        reject(0, for: .notLeaderOrFollower)
+        #expect(reject(10, for: .messageTooLarge) == .messageTooLarge)
+        #expect(followsMissingBatch(20))
+    }
+
+    @Test
+    mutating func
+        `a rejection under the name of an unknown topic applies only to the topic of that name`()
+    {
+        let resolved = key
+        key.topic = .nameHash(Identifier("orders").hashValue)
+        reject(0, for: .notLeaderOrFollower)
+        key = resolved
+        tracker.resolveTopic(named: "payments", to: key)
+        #expect(!followsMissingBatch(10))
+        tracker.resolveTopic(named: "orders", to: key)
+        #expect(followsMissingBatch(10))
+    }
+
+    @Test
+    mutating func `a rejection expires after its lifetime`() {
+        reject(0, for: .notLeaderOrFollower)
+        now = now + (RetriableErrorTracker.lifetime - .milliseconds(1))
+        tracker.removeAllIfExpired(now: now)
+        #expect(followsMissingBatch(10))
+        now = now + .milliseconds(1)
+        #expect(!followsMissingBatch(10))
+        tracker.removeAllIfExpired(now: now)
+        #expect(tracker.isEmpty)
     }
 
     @Test
     mutating func `the retriable error tracker drops only its oldest entries at its limit`() {
-        let (limit, gap) = (RetriableErrorTracker.limit, ErrorCode.outOfOrderSequenceNumber)
-        let keys = (0...2 * limit).map { [key] number in
-            RetriableErrorTracker.Key(partition: key.partition, producer: ProducerID(Int64(number)))
+        let limit = RetriableErrorTracker.limit
+        for producer in 0...2 * limit {
+            key = Self.key(producer: producer)
+            reject(0, for: .notEnoughReplicas)
         }
-        for key in keys { _ = tracker.recordRejection(key, attempt, for: .notEnoughReplicas) }
-        #expect(tracker.recordRejection(keys[limit - 1], attempt, for: gap) == gap)
-        #expect(tracker.recordRejection(keys[limit], attempt, for: gap) == .notEnoughReplicas)
+        key = Self.key(producer: limit - 1)
+        #expect(reject(10, for: Self.gap) == Self.gap)
+        key = Self.key(producer: limit)
+        #expect(reject(10, for: Self.gap) == .notEnoughReplicas)
     }
 }

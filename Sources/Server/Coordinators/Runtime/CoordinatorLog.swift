@@ -232,7 +232,7 @@ final class CoordinatorLog {
         switch partition.append(part, acknowledgement: .all, version: 13) {
         case .appended(_, let required): return .success(required)
         case .rejected(let outcome): return .failure(CoordinatorError(ofAppend: outcome.error))
-        case .needsBackgroundValidation, .needsSchemaRefresh, .needsProducerRetry:
+        case .needsBackgroundValidation, .needsSchemaRefresh:
             return .failure(CoordinatorError(ofAppend: .messageTooLarge))
         }
     }

@@ -47,6 +47,9 @@ enum ProduceHandler {
                 plan.positions.map { ($0, .failure(.invalidRequiredAcks)) })
             return
         }
+        if !plan.unknownTopicBatches.isEmpty {
+            shard.appender.recordRejections(of: plan.unknownTopicBatches)
+        }
         if !plan.rejected.isEmpty { operation.finished(plan.rejected) }
         let timeout = Duration.milliseconds(max(Int64(request.timeoutMs), 0))
         shard.appender.produce(
@@ -86,6 +89,8 @@ private struct FlattenedProduceRequest {
     private(set) var parts: [PartitionProduceRequest] = []
     /// The positions and errors of the entries that are rejected before the append, such as those of unknown topics.
     private(set) var rejected: [(Int, ProducePartitionResult)] = []
+    /// The batches of idempotent producers among the entries of unknown topics.
+    private(set) var unknownTopicBatches: [UnknownTopicBatch] = []
 
     init(
         _ request: ProduceRequest, version: Int16, shard: ShardContext,
@@ -106,7 +111,12 @@ private struct FlattenedProduceRequest {
                     let error =
                         version >= 13 ? ErrorCode.unknownTopicId : .unknownTopicOrPartition
                     rejected.append((position, .failure(error)))
-                    if header != nil { connection?.hasUnknownTopicRejection = true }
+                    if let header {
+                        unknownTopicBatches.append(
+                            UnknownTopicBatch(
+                                id: id, name: topic.name, partition: partition.index, header: header
+                            ))
+                    }
                     continue
                 }
                 guard !InternalTopics.contains(name) else {
@@ -115,7 +125,6 @@ private struct FlattenedProduceRequest {
                 }
                 var part = PartitionProduceRequest(
                     index: position, key: PartitionKey(id, partition.index), records: records)
-                part.followsUnknownTopicRejection = connection?.hasUnknownTopicRejection == true
                 if let header, header.isTransactional {
                     guard let id = request.transactionalID, !id.isEmpty else {
                         rejected.append((position, .failure(.transactionalIdAuthorizationFailed)))

@@ -19,9 +19,6 @@ extension Partition {
         case needsBackgroundValidation
         /// A record has a schema ID that this broker does not know. The schema may have been registered just now.
         case needsSchemaRefresh
-        /// The producer is unknown, and its batch may have overtaken an earlier batch (decision 0490). The rejection
-        /// does not count as a failed write.
-        case needsProducerRetry
     }
 
     /// Validates a producer's records, assigns their offsets and appends them. Does not wait for them to be committed.
@@ -154,7 +151,7 @@ extension Partition {
     ///
     /// A new producer needs memory, but the batches of known producers must not pay for a second look-up in the
     /// producer table. This method therefore looks for a new producer only if the sequence number is 0. The log rejects
-    /// a new producer with any other sequence number, and `appendFromUnknownProducer` decides on a second attempt.
+    /// a new producer with any other sequence number, and the batch gets a second attempt with `isProducerAdmitted`.
     private func append(
         _ batch: RecordBatchView, of part: PartitionProduceRequest, epoch: LeaderEpoch,
         isProducerAdmitted: Bool = false
@@ -191,29 +188,24 @@ extension Partition {
                 return .appended(outcome, requiredOffset: earlier.lastOffset.next)
             }
         } catch {
+            // An unknown producer may start at any sequence number, because its state may have expired (KIP-360).
             // With transaction version 2, every transaction has its own epoch and starts at sequence 0 (KIP-890).
             guard case .producer(.outOfOrderSequence) = error, !isProducerAdmitted,
-                part.verification?.addsPartition != true, isFromNewProducer(batch)
+                part.verification?.addsPartition != true, isFromNewProducer(batch),
+                !followsMissingBatch(batch.header)
             else { return .rejected(handleAppendError(error)) }
-            return appendFromUnknownProducer(batch, of: part, epoch: epoch)
+            if let rejection = rejectionOfNewProducer() { return .rejected(rejection) }
+            return append(batch, of: part, epoch: epoch, isProducerAdmitted: true)
         }
     }
 
-    /// Appends a batch whose sequence number is not 0 and whose producer is unknown, unless an earlier batch may be
-    /// missing. The producer's state may have expired, so the sequence number alone does not prove a gap (KIP-360).
-    private func appendFromUnknownProducer(
-        _ batch: RecordBatchView, of part: PartitionProduceRequest, epoch: LeaderEpoch
-    ) -> AppendOutcome {
-        let hasFormerLeader = epoch > .zero
-        if replicaManager.retriableErrors.mayHaveOvertakenEarlierBatch(
-            .init(partition: key, producer: batch.header.producerID),
-            .init(baseSequence: batch.header.baseSequence, leaderEpoch: epoch),
-            mayHaveUntrackedRejection: hasFormerLeader || part.followsUnknownTopicRejection)
-        {
-            return .needsProducerRetry
-        }
-        if let rejection = rejectionOfNewProducer() { return .rejected(rejection) }
-        return append(batch, of: part, epoch: epoch, isProducerAdmitted: true)
+    /// Returns true if this broker has just rejected the producer's previous batch with a retriable error. The producer
+    /// could never retry that batch if the log accepted this batch (decision 0490).
+    private func followsMissingBatch(_ header: RecordBatchHeader) -> Bool {
+        guard let epochStart = leader?.epochStart else { return false }
+        let rejectionKey = replicaManager.rejectionKey(key, header)
+        return replicaManager.retriableErrors.followsMissingBatch(
+            .init(header), rejectionKey, epochStart: epochStart, now: context.loop.now)
     }
 
     /// Returns true if appending `batch` would add an entry to the producer table.

@@ -1,6 +1,7 @@
+internal import LogStorage
 internal import Model
+internal import Ports
 internal import Records
-internal import Replication
 internal import ServerCore
 
 extension RecordAppender {
@@ -10,12 +11,11 @@ extension RecordAppender {
         -> ProducePartitionResult
     {
         guard let header = RecordBatchHeader.idempotentHeader(part.records) else { return outcome }
-        let key = RetriableErrorTracker.Key(partition: part.key, producer: header.producerID)
-        let attempt = RetriableErrorTracker.Attempt(
-            baseSequence: header.baseSequence,
-            leaderEpoch: replicaManager.partitions[part.key]?.leader?.leaderEpoch)
+        let key = replicaManager.rejectionKey(part.key, header)
         let errorCode = replicaManager.retriableErrors.recordRejection(
-            key, attempt, for: outcome.error)
+            of: .init(header), key, for: outcome.error,
+            logEnd: replicaManager.partitions[part.key]?.log.logEndOffset ?? .zero,
+            now: context.loop.now)
         guard errorCode != outcome.error else { return outcome }
         return .failure(
             errorCode,
@@ -23,12 +23,19 @@ extension RecordAppender {
                 + "Retry in sequence order.")
     }
 
-    /// Returns the result that makes the producer of `part` continue with its oldest unacknowledged batch.
-    func retryOutcome(for part: PartitionProduceRequest) -> ProducePartitionResult {
-        let message =
-            "The partition has no state for this producer, so an earlier batch may be missing. "
-            + "Retry in sequence order."
-        return rejectionOutcome(.failure(.notLeaderOrFollower, message), to: part)
+    /// Records the rejection of batches whose topics are unknown. Every shard records them, because the shard that will
+    /// own a partition depends on the topic's ID.
+    package func recordRejections(of batches: [UnknownTopicBatch]) {
+        for peer in peers {
+            peer.runCoalesced { appender in
+                for rejected in batches {
+                    // The topic exists when a later batch receives this error, so the error must not deny that.
+                    _ = appender.replicaManager.retriableErrors.recordRejection(
+                        of: rejected.batch, rejected.key, for: .notLeaderOrFollower, logEnd: .zero,
+                        now: appender.context.loop.now)
+                }
+            }
+        }
     }
 
     /// Clears the producer's tracked error after the log has accepted its batch.
@@ -36,7 +43,8 @@ extension RecordAppender {
         guard !replicaManager.retriableErrors.isEmpty,
             let header = RecordBatchHeader.idempotentHeader(part.records)
         else { return }
-        replicaManager.retriableErrors.recordAppend(
-            .init(partition: part.key, producer: header.producerID))
+        let key = replicaManager.rejectionKey(part.key, header)
+        replicaManager.retriableErrors.recordAppend(key)
+        replicaManager.retriableErrors.removeAllIfExpired(now: context.loop.now)
     }
 }

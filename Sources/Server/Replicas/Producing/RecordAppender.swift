@@ -49,7 +49,6 @@ package final class RecordAppender {
                 outcomes.append((part.index, rejectionOutcome(error, to: part)))
             case .needsBackgroundValidation: validateOffLoop(part, of: batch, for: partition)
             case .needsSchemaRefresh: refreshSchemas(before: part, of: batch)
-            case .needsProducerRetry: outcomes.append((part.index, retryOutcome(for: part)))
             case .appended(let outcome, let required):
                 recordAppended(part)
                 if batch.acknowledgement != .all {

@@ -45,8 +45,6 @@ package struct PartitionProduceRequest: Sendable {
     package let index: Int
     package let key: PartitionKey
     package let records: SharedBytes
-    /// True if an earlier batch on the same connection was rejected because its topic was unknown.
-    package var followsUnknownTopicRejection = false
     /// True if a coordinator wrote the batch. Such a batch may be transactional without verification.
     package var isFromCoordinator = false
     /// The verification that a producer's transactional batch needs from its transaction coordinator.

@@ -1,106 +1,129 @@
 internal import Model
-internal import ProducerState
+internal import Ports
 internal import ServerCore
 
-/// Tracks, per partition, the producers whose last batch was rejected. Confined to the partitions' event loop.
+/// The batches of idempotent producers that this broker has recently rejected with a retriable error. Confined to the
+/// partitions' event loop.
 ///
-/// A producer has up to five batches in flight. The first can fail with a retriable error (not yet leader, not enough
-/// replicas) that clears before the second arrives. The second batch then needs a retriable error too:
+/// A producer has up to five batches in flight. The first batch can fail with a retriable error (unknown topic, not yet
+/// leader, not enough replicas) that clears before the second batch arrives. The second batch then needs a retriable
+/// error too (decision 0490):
 ///
 /// - A log that knows the producer finds a sequence gap, for which Kafka returns OUT_OF_ORDER_SEQUENCE_NUMBER.
 ///   librdkafka responds by bumping its epoch and renumbering the unacknowledged batches of all partitions, which
 ///   duplicates records that a previous leader wrote but could not acknowledge. `recordRejection` replaces that error.
 /// - A log that does not know the producer finds no gap, so Kafka appends the second batch. librdkafka then reports the
-///   first batch as delivered. `mayHaveOvertakenEarlierBatch` recognizes such a second batch (decision 0490).
+///   first batch as delivered. `followsMissingBatch` recognizes such a second batch.
+///
+/// The tracker affects only a batch whose sequence numbers directly follow the producer's last rejected batch. It never
+/// affects the retry of a rejected batch.
 struct RetriableErrorTracker {
+    /// The topic of a rejected batch.
+    enum Topic: Hashable {
+        case id(TopicID)
+        /// A topic that the broker did not know. The tracker stores a hash, because a request can contain a long name.
+        case nameHash(Int)
+    }
+
     /// One producer on one partition.
     struct Key: Hashable {
-        let partition: PartitionKey
+        var topic: Topic
+        let partition: Int32
         let producer: ProducerID
     }
 
-    /// One attempt of a producer to append a batch. A retry of the same batch is another attempt.
-    struct Attempt {
+    /// The position of a batch in the order of its producer.
+    struct Batch: Sendable {
+        let producerEpoch: Int16
         let baseSequence: Int32
-        /// The partition's leader epoch when the batch arrived, or nil if this broker was not the leader.
-        let leaderEpoch: LeaderEpoch?
-
-        /// Returns true if this batch is later than `other` in the producer's order. Sequence numbers wrap from
-        /// 2147483647 to 0.
-        func isLater(than other: Attempt) -> Bool {
-            (other.baseSequence &- baseSequence) & Int32.max > Int32.max / 2
-        }
+        /// The base sequence of the producer's next batch.
+        let nextSequence: Int32
     }
 
     private struct Rejection {
         let reason: ErrorCode
-        /// The number of later in-flight batches that may still get `reason` instead of OUT_OF_ORDER_SEQUENCE_NUMBER.
-        var behind = RetriableErrorTracker.behindMax
-        /// The rejected batch with the earliest sequence number. The producer is expected to retry that batch first.
-        var oldest: Attempt
-        /// The number of later batches that were rejected since the last attempt of `oldest`.
-        var laterCount = 0
+        /// The end offset of the local log when the broker rejected a batch for `reason`.
+        let logEnd: Offset
+        /// The last rejected batch, which is the batch that failed for `reason` or a batch in flight behind it.
+        var batch: Batch
+        var expiry: Instant
     }
 
-    /// The maximum number of batches that a producer can have in flight after the batch that was rejected.
-    static let behindMax = ProducerStateEntry.batchesMax - 1
+    /// The time for which a rejection affects the next batch. librdkafka's requests time out after this time.
+    static let lifetime = Duration.seconds(60)
     /// The number of entries in each of the two generations. An entry therefore survives at least this many other
     /// rejections. The tracker treats a producer whose entry was dropped as if no batch had been rejected.
     static let limit = 10_000
 
     private var current: [Key: Rejection] = [:]
     private var previous: [Key: Rejection] = [:]
+    /// The time at which the newest entry expires, or nil if the tracker has stored no entry since its last reset.
+    private var lastExpiry: Instant?
 
     var isEmpty: Bool { current.isEmpty && previous.isEmpty }
 
-    private func rejection(of key: Key) -> Rejection? { current[key] ?? previous[key] }
-
-    /// Records that the producer's batch was rejected with `reason`, and returns the error code to send.
-    mutating func recordRejection(_ key: Key, _ attempt: Attempt, for reason: ErrorCode)
-        -> ErrorCode
-    {
-        let earlier = rejection(of: key)
-        if reason == .outOfOrderSequenceNumber {
-            guard var earlier, earlier.reason.retryPolicy != .fail, earlier.behind > 0 else {
-                return reason
-            }
-            earlier.behind -= 1
-            store(earlier, of: key)
-            return earlier.reason
+    /// Records that the broker has rejected `batch` with `reason`, and returns the error code to send.
+    ///
+    /// - Parameter logEnd: the end offset of the partition's local log, or 0 if the broker has no log.
+    mutating func recordRejection(
+        of batch: Batch, _ key: Key, for reason: ErrorCode, logEnd: Offset, now: Instant
+    ) -> ErrorCode {
+        let expiry = now + Self.lifetime
+        let isSequenceGap = reason == .outOfOrderSequenceNumber
+        if reason.retryPolicy != .fail, !isSequenceGap {
+            store(Rejection(reason: reason, logEnd: logEnd, batch: batch, expiry: expiry), of: key)
+            return reason
         }
-        var rejection = Rejection(reason: reason, oldest: attempt)
-        // A producer that sends more later batches than it can have had in flight has abandoned the oldest batch.
-        if let earlier, earlier.oldest.leaderEpoch == attempt.leaderEpoch,
-            attempt.isLater(than: earlier.oldest), earlier.laterCount < Self.behindMax
-        {
-            (rejection.oldest, rejection.laterCount) = (earlier.oldest, earlier.laterCount + 1)
+        guard var earlier = rejection(before: batch, key, now: now) else {
+            remove(key)
+            return reason
         }
-        store(rejection, of: key)
-        return reason
+        (earlier.batch, earlier.expiry) = (batch, expiry)
+        store(earlier, of: key)
+        return isSequenceGap ? earlier.reason : reason
     }
 
-    /// Returns true if the producer may still have to retry a batch that precedes `attempt`. The leader calls this
-    /// method if the log does not know the producer and the sequence number is not 0.
+    /// Returns true if `batch` directly follows a rejected batch that no leader has appended since. The leader calls
+    /// this method if the log does not know the producer.
     ///
-    /// After an error, a producer continues with its oldest unacknowledged batch. No batch is therefore missing if the
-    /// producer returns to the oldest batch that this broker has rejected in the same leader epoch.
-    ///
-    /// - Parameter mayHaveUntrackedRejection: True if an earlier batch may have failed without reaching this tracker.
-    func mayHaveOvertakenEarlierBatch(
-        _ key: Key, _ attempt: Attempt, mayHaveUntrackedRejection: Bool
-    ) -> Bool {
-        guard let oldest = rejection(of: key)?.oldest else { return mayHaveUntrackedRejection }
-        return oldest.leaderEpoch != attempt.leaderEpoch || attempt.isLater(than: oldest)
+    /// - Parameter epochStart: the offset at which this broker's leadership began. If the log has grown to that offset
+    ///   after the rejection, another leader may have appended the rejected batch, whose state may have expired since.
+    func followsMissingBatch(_ batch: Batch, _ key: Key, epochStart: Offset, now: Instant) -> Bool {
+        rejection(before: batch, key, now: now).map { $0.logEnd >= epochStart } ?? false
+    }
+
+    /// Moves a rejection that was recorded under the topic's name to `key`, which has the topic's ID.
+    mutating func resolveTopic(named name: Identifier, to key: Key) {
+        var unresolved = key
+        unresolved.topic = .nameHash(name.hashValue)
+        if let rejection = remove(unresolved) { store(rejection, of: key) }
+    }
+
+    /// Clears the producer's entry after one of its batches was appended, which shows that there is no sequence gap.
+    mutating func recordAppend(_ key: Key) { remove(key) }
+
+    /// Empties the tracker if all entries have expired, so that appends no longer pay for a look-up.
+    mutating func removeAllIfExpired(now: Instant) {
+        if let lastExpiry, lastExpiry <= now { self = RetriableErrorTracker() }
+    }
+
+    private func rejection(before batch: Batch, _ key: Key, now: Instant) -> Rejection? {
+        guard let rejection = current[key] ?? previous[key], now < rejection.expiry,
+            rejection.batch.producerEpoch == batch.producerEpoch,
+            rejection.batch.nextSequence == batch.baseSequence
+        else { return nil }
+        return rejection
     }
 
     private mutating func store(_ rejection: Rejection, of key: Key) {
         if current.count >= Self.limit, current[key] == nil { (previous, current) = (current, [:]) }
         current[key] = rejection
+        lastExpiry = max(lastExpiry ?? rejection.expiry, rejection.expiry)
     }
 
-    /// Clears the producer's entry after one of its batches was appended, which shows that there is no sequence gap.
-    mutating func recordAppend(_ key: Key) {
-        current[key] = nil
-        if !previous.isEmpty { previous[key] = nil }
+    @discardableResult
+    private mutating func remove(_ key: Key) -> Rejection? {
+        let older = previous.isEmpty ? nil : previous.removeValue(forKey: key)
+        return current.removeValue(forKey: key) ?? older
     }
 }

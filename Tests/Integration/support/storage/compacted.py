@@ -61,6 +61,9 @@ class KeyedLoad:
                 continue
             self.sent[key] = number
             number += 1
+            # librdkafka can lose its first batch in a leader change if a second batch is queued (decision 0490).
+            while number == 1 and len(self.producer) and not self.stopping.is_set():
+                self.producer.poll(0.01)
             self.producer.poll(self.interval)
 
     def stop(self, timeout=90):

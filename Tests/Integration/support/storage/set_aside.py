@@ -41,6 +41,9 @@ def write(bootstrap, topic, numbers, size=0):
     failed = []
     for number in numbers:
         producer.produce(topic, value(number, size), partition=0, on_delivery=lambda error, _: failed.append(error))
+        if not failed:
+            # librdkafka can lose its first batch in a leader change if a second batch is queued (decision 0490).
+            producer.flush(120)
     assert producer.flush(120) == 0 and not any(failed), failed
 
 

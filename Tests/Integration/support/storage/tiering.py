@@ -90,6 +90,9 @@ def send(producer, topic, numbers, partition=0, timestamp=lambda number: 0):
             timestamp=timestamp(number),
             on_delivery=lambda error, _: errors.append(error),
         )
+        if not errors:
+            # librdkafka can lose its first batch in a leader change if a second batch is queued (decision 0490).
+            producer.flush(TIMEOUT)
     producer.flush(TIMEOUT)
     assert errors == [None] * len(numbers), errors
 
