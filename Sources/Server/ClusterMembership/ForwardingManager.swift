@@ -103,9 +103,8 @@ package final class ForwardingManager {
         let context = forwarded.context
         switch result {
         case .success(let response)
-        where response.errorCode == .notController && forwarded.id != nil
-            && !forwarded.isFromMartletClient:
-            // A retry by the client would have a new ID, and could therefore create a second token.
+        where response.errorCode == .notController && !forwarded.isFromMartletClient:
+            // Kafka's brokers never relay NOT_CONTROLLER, and librdkafka would pass that error to the application.
             retry(forwarded)
         case .success(let response) where Self.hasResponseToRelay(response):
             guard let data = response.responseData,
@@ -163,8 +162,8 @@ package final class ForwardingManager {
     }
 
     /// Returns true if the Envelope response contains a response to relay to the client. This includes NOT_CONTROLLER
-    /// from a Martlet controller that resigned with the request in flight. That request may have executed, so the
-    /// client decides whether to retry it.
+    /// from a Martlet controller that resigned with the request in flight. That request may have executed, so
+    /// Martlet's own client decides whether to retry it.
     private static func hasResponseToRelay(_ response: EnvelopeResponse) -> Bool {
         response.errorCode == .none
             || (response.errorCode == .notController && response.responseData?.isEmpty == false)

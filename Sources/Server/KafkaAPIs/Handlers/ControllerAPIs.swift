@@ -131,8 +131,8 @@ extension RequestScope {
                     context.redirect()
                     return
                 }
-                handler(request, context.version, controller) { [weak controller] response in
-                    if context.isForwarded, controller?.isActive == false {
+                handler(request, context.version, controller) { response in
+                    if context.isForwarded, response.reportsNotController {
                         context.redirect(with: response)
                     } else {
                         context.respond(response)
@@ -166,5 +166,15 @@ extension RequestScope {
             }
             body(controller)
         }
+    }
+}
+
+extension ResponseMessage {
+    /// True if the controller resigned, or could not write its log, before it had completed the request. Such a failure
+    /// applies to all valid resources of the request, so the first errors of the response are enough to detect it.
+    fileprivate var reportsNotController: Bool {
+        var errors = ResponseErrors()
+        collectErrors(into: &errors)
+        return errors.entries.contains { $0.code == .notController }
     }
 }

@@ -163,12 +163,27 @@ struct ForwardingManagerTests {
     }
 
     @Test
-    func `a forwarded request is not retried when the controller resigns while processing it`()
+    func
+        `a Martlet client's request is not resent when the controller resigns while processing it`()
         throws
     {
         try forward(CreateDelegationTokenRequest(), from: "martlet")
         let response = try respond(CreateDelegationTokenResponse(), error: .notController)
         #expect(controller.received.count == 1)
+        #expect(outcome == .relayed(response))
+    }
+
+    @Test(arguments: ["apache-kafka-java", "librdkafka", "unknown"])
+    func `a broker resends a non-Martlet client's request instead of relaying NOT_CONTROLLER`(
+        software: String
+    ) throws {
+        try forward(CreateTopicsRequest(), from: software)
+        let failure = CreateTopicsResponse(topics: [
+            .init(name: "orders", errorCode: .notController)
+        ])
+        _ = try respond(failure, error: .notController)
+        #expect(controller.received.count == 2)
+        let response = try respond(conflict)
         #expect(outcome == .relayed(response))
     }
 
