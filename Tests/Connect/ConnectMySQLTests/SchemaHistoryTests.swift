@@ -45,6 +45,28 @@ import Testing
         #expect(converted?.columns.map(\.type) == ["INT", "VARBINARY", "BLOB"])
     }
 
+    @Test(arguments: [
+        "serial", "serial UNIQUE", "int SERIAL DEFAULT VALUE",
+        "int serial default value UNIQUE KEY",
+    ])
+    func `both forms of SERIAL declare one unique key on a column that is not nullable`(
+        type: String
+    ) throws {
+        let histories = [
+            ["CREATE TABLE items (v int, id \(type))"],
+            ["CREATE TABLE items (v int)", "ALTER TABLE items ADD id \(type)"],
+            ["CREATE TABLE items (v int, id int)", "ALTER TABLE items MODIFY id \(type)"],
+        ]
+        for statements in histories {
+            let schema =
+                try statements.count == 1
+                ? makeSchema(statements[0]) : makeSchema(statements[0], statements[1])
+            let table = try #require(schema.tables[itemsName])
+            #expect(table.uniqueKeys.map(\.columns) == [["id"]], "\(statements)")
+            #expect(table["id"]?.isOptional == false && table["id"]?.isAutoIncremented == true)
+        }
+    }
+
     @Test func `CREATE OR REPLACE DATABASE drops the tables of the database`() throws {
         #expect(try makeSchema(create, "CREATE OR REPLACE DATABASE shop").tables.isEmpty)
     }

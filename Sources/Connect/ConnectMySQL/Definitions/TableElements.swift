@@ -68,20 +68,24 @@ extension TableDefinition {
     /// table.
     mutating func readColumn(_ tokens: inout SQLTokens) throws(UnknownSyntax) -> ColumnDefinition {
         let name = try tokens.name()
-        let isSerial = tokens.keyword == "SERIAL"
+        // The server creates one unique key for a column, however many of its attributes declare that key.
+        var isUnique = tokens.keyword == "SERIAL"
         var column = try ColumnDefinition(name: name, typeFrom: &tokens)
-        if isSerial { uniqueKeys.append(UniqueKey(name: name, columns: [name])) }
         while !tokens.isAtEnd, !["FIRST", "AFTER", "PARTITION"].contains(tokens.keyword) {
             if tokens.accept("PRIMARY", "KEY") || tokens.accept("KEY") {
                 primaryKey = [name]
             } else if tokens.accept("UNIQUE", "KEY") || tokens.accept("UNIQUE") {
-                uniqueKeys.append(UniqueKey(name: name, columns: [name]))
+                isUnique = true
+            } else if tokens.accept("SERIAL", "DEFAULT", "VALUE") {
+                // This attribute is an alias of NOT NULL AUTO_INCREMENT UNIQUE.
+                (column.isOptional, column.isAutoIncremented, isUnique) = (false, true, true)
             } else if tokens.accept("WITH", "SYSTEM", "VERSIONING") {
                 isVersioned = true
             } else {
                 try column.readAttribute(&tokens)
             }
         }
+        if isUnique { uniqueKeys.append(UniqueKey(name: name, columns: [name])) }
         return column
     }
 }
@@ -139,7 +143,7 @@ extension ColumnDefinition {
             isOptional = false
         } else if tokens.accept(anyOf: ["UNSIGNED", "ZEROFILL"]) {
             isUnsigned = true
-        } else if tokens.accept("AUTO_INCREMENT") || tokens.accept("SERIAL", "DEFAULT", "VALUE") {
+        } else if tokens.accept("AUTO_INCREMENT") {
             (isOptional, isAutoIncremented) = (false, true)
         } else if tokens.accept("DEFAULT") {
             readDefault(&tokens)
