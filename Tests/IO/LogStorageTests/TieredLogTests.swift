@@ -49,6 +49,24 @@ struct TieredLogTests {
         #expect(test.log.logStartOffset == 1)
     }
 
+    /// KAFKA-20609.
+    @Test func `local retention uses the modification time of a segment with a future timestamp`()
+        throws
+    {
+        var test = try TestLog()
+        test.system.now = 1000
+        try test.append([1], time: 1_000_000)
+        func applyLocalRetention(at now: Timestamp) throws {
+            _ = try test.log.deleteUploadedSegments(
+                below: 1, age: .milliseconds(500), bytes: nil, highWatermark: 1, now: now)
+        }
+        try applyLocalRetention(at: 1500)
+        #expect(test.log.sealedSegments.isEmpty && test.log.logStartOffset == 0)
+        try applyLocalRetention(at: 1501)
+        #expect(test.log.logStartOffset == 1)
+        #expect(test.log.earliestOffset == 0)
+    }
+
     @Test(arguments: UInt64(1)...20)
     func `a power failure after local retention keeps the log start and the leader epochs`(
         seed: UInt64

@@ -41,7 +41,8 @@ extension PartitionLog {
         guard cleaning == nil, remoteStartOffset == nil else { return nil }
         let count = try rollAndCountExpiredSegments(
             age: configuration.retentionAge, bytes: configuration.retentionBytes,
-            highWatermark: highWatermark, now: now)
+            highWatermark: highWatermark, now: now
+        ) { segment throws(LogError) in now - (try segment.newestTime()) }
         guard count > 0, count < segments.count else { return nil }
         try advanceLogStart(to: max(logStartOffset, segments[count].baseOffset))
         return try delete(first: count)
@@ -50,7 +51,8 @@ extension PartitionLog {
     /// Returns the number of oldest segments that exceed a retention limit and lie below `highWatermark`. Rolls the
     /// active segment if all segments qualify. A nil limit means no limit.
     func rollAndCountExpiredSegments(
-        age: Duration?, bytes: Int64?, highWatermark: Offset, now: Timestamp
+        age: Duration?, bytes: Int64?, highWatermark: Offset, now: Timestamp,
+        ageOfSegment: (Segment) throws(LogError) -> Duration
     ) throws(LogError) -> Int {
         var excess = size - (bytes ?? .max)
         var count = 0
@@ -60,10 +62,8 @@ extension PartitionLog {
             }
             // A segment emptied by compaction has no timestamp. It is deleted with the next expired segment.
             guard segment.size > 0 else { continue }
-            guard try segment.isOlder(than: age, at: now) || excess - Int64(segment.size) >= 0
-            else {
-                break
-            }
+            let isTooOld = if let age { try ageOfSegment(segment) > age } else { false }
+            guard isTooOld || excess - Int64(segment.size) >= 0 else { break }
             excess -= Int64(segment.size)
             count = index + 1
         }
@@ -114,15 +114,18 @@ extension PartitionLog {
 }
 
 extension Segment {
-    /// Returns true if all records in the segment are older than `limit`. Nil means no limit.
-    fileprivate func isOlder(than limit: Duration?, at now: Timestamp) throws(LogError) -> Bool {
-        guard let limit else { return false }
-        return now - (try newestTime()) > limit
+    /// Returns the age of the segment for local retention. If a record's timestamp is in the future, the age counts
+    /// from the file's modification time, so that this record cannot keep all later segments on disk (KAFKA-20609).
+    func ageForLocalRetention(at now: Timestamp) throws(LogError) -> Duration {
+        now - (try maxTimestamp > now ? modificationTime() : newestTime())
     }
 
     /// Returns the largest record timestamp, or the file's modification time if no record has a timestamp.
     func newestTime() throws(LogError) -> Timestamp {
-        guard maxTimestamp < Timestamp(0) else { return maxTimestamp }
+        try maxTimestamp < Timestamp(0) ? modificationTime() : maxTimestamp
+    }
+
+    private func modificationTime() throws(LogError) -> Timestamp {
         let (path, fileSystem) = (path(.log), fileSystem)
         return try onDisk { () throws(FileError) in try fileSystem.modificationTime(path) }
     }

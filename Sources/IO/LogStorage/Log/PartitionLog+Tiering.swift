@@ -99,9 +99,16 @@ extension PartitionLog {
         segments.reduce(0) { $0 + ($1.nextOffset > offset ? Int64($1.size) : 0) }
     }
 
-    /// Returns the timestamp that time-based retention uses for `segment`, which must be one of `sealedSegments`.
+    /// Returns the timestamp that `retention.ms` uses for `segment`, which must be one of `sealedSegments`.
     public func newestTime(of segment: SealedSegment) throws(LogError) -> Timestamp {
         try segments[segmentIndex(for: segment.offsets.lowerBound)].newestTime()
+    }
+
+    /// Returns the age that local retention uses for `segment`, which must be one of `sealedSegments`.
+    public func ageForLocalRetention(of segment: SealedSegment, at now: Timestamp) throws(LogError)
+        -> Duration
+    {
+        try segments[segmentIndex(for: segment.offsets.lowerBound)].ageForLocalRetention(at: now)
     }
 
     /// Returns the producer snapshot at the end of `sealed`, or nil while a repair may still replace that snapshot.
@@ -159,7 +166,8 @@ extension PartitionLog {
         try checkOpen()
         guard cleaning == nil, !lacksProducerState else { return nil }
         let expired = try rollAndCountExpiredSegments(
-            age: age, bytes: bytes, highWatermark: highWatermark, now: now)
+            age: age, bytes: bytes, highWatermark: highWatermark, now: now
+        ) { segment throws(LogError) in try segment.ageForLocalRetention(at: now) }
         let count = segments.dropLast().prefix(expired).prefix { $0.nextOffset <= uploadedEnd }
             .count
         guard count > 0 else { return nil }

@@ -77,7 +77,8 @@ extension TieredPartition {
     private func isOlder(_ segment: SealedSegment, than age: Duration?) -> Bool {
         guard let age else { return false }
         do throws(LogError) {
-            return context.loop.wallTime - (try partition.log.newestTime(of: segment)) > age
+            return try partition.log.ageForLocalRetention(of: segment, at: context.loop.wallTime)
+                > age
         } catch {
             partition.storageFailed(error)
             return false
