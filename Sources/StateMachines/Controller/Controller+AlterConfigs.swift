@@ -6,6 +6,11 @@ public import Metadata
 internal import Model
 
 extension Controller {
+    /// The topic configs with which neither retention nor compaction removes a record.
+    private static let configsThatKeepAllRecords: [(name: String, value: String)] = [
+        ("cleanup.policy", "delete"), ("retention.bytes", "-1"), ("retention.ms", "-1"),
+    ]
+
     /// Handles IncrementalAlterConfigs (KIP-339). Each resource is changed atomically and independently of the others.
     ///
     /// - Parameter isForwarded: False if the client sent the request directly to the controller, so that no broker has
@@ -110,14 +115,14 @@ extension Controller {
         }
         if alteration.resource == ConfigResource(.topic, .remoteLogMetadataTopic),
             draft.image.isProtectedFromDeletion(alteration.resource.name),
-            let name = ["cleanup.policy", "retention.bytes", "retention.ms"].first(where: {
-                checked[$0] != present[$0]
-            })
+            let name = Self.configsThatKeepAllRecords.first(where: { name, safeValue in
+                checked[name] != present[name] && checked[name] != safeValue
+            })?.name
         {
             throw ControllerError(
                 .policyViolation,
-                "Changing \(name) could delete the metadata of remote segments, and make their "
-                    + "records unreadable. To change it, first set deletion.protection.enable=false."
+                "After a change of \(name), a Kafka broker could delete the metadata of remote segments, and make "
+                    + "their records unreadable. To change it, first set deletion.protection.enable=false."
             )
         }
         let kind = alteration.resource.kind

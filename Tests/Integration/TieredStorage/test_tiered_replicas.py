@@ -20,6 +20,7 @@ from support.storage.tiering import (
     EARLIEST,
     LATEST,
     LATEST_TIERED,
+    METADATA_TOPIC,
     TIERED_TOPIC,
     TIMEOUT,
     TieredCluster,
@@ -39,6 +40,27 @@ from support.tcp_proxy import StallingProxy
 CACHE_BYTES = 2 << 20
 UNUSED_PORT = PORT_BASE + 60
 METADATA_SERVERS = "rlmm.config.remote.log.metadata.common.client.bootstrap.servers"
+
+
+class MetadataTopicRetention(TieredTestCase):
+    def test_remote_records_stay_readable_although_the_metadata_topic_has_retention_limits(self):
+        settings = {METADATA_TOPIC + "retention.ms": 1}
+        self.cluster = TieredCluster(1, f"file://{self.new_bucket()}", **settings)
+        self.addCleanup(self.cluster.stop)
+        node = self.cluster.start(TIMEOUT).nodes[1]
+        self.cluster.create_tiered_topic("orders", 30)
+        self.assertIn("remoteLogMetadataRetentionIgnored", node.tail(1_000))
+
+        # The protection of the topic allows the change that the warning recommends.
+        self.cluster.alter_topic("__remote_log_metadata", "retention.ms=-1")
+        self.cluster.alter_topic("__remote_log_metadata", "deletion.protection.enable=false")
+        self.cluster.alter_topic("__remote_log_metadata", "retention.bytes=0")
+        # The deletion of this topic's local segments shows that the broker has applied retention again.
+        self.cluster.create_tiered_topic("payments", 30)
+
+        self.cluster.kill_and_restart(TIMEOUT)
+        for topic in "orders", "payments":
+            self.assert_reads(topic, range(30))
 
 
 class OneBroker(TieredTestCase):

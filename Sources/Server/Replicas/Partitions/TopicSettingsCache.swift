@@ -20,10 +20,12 @@ package final class TopicSettingsCache {
         if let known = settingsByTopic[topic] { return known }
         let resource = ConfigResource(.topic, topic)
         let overrides = context.image.config(of: resource)
-        if overrides.isEmpty, let defaultTopicSettings { return defaultTopicSettings }
+        let usesDefaults = overrides.isEmpty && topic != .remoteLogMetadataTopic
+        if usesDefaults, let defaultTopicSettings { return defaultTopicSettings }
         var texts: [String: String] = [:]
         for (name, value) in overrides { texts[name] = value }
-        let configuration = TopicConfiguration(overrides: texts, broker: context.brokerSettings)
+        var configuration = TopicConfiguration(overrides: texts, broker: context.brokerSettings)
+        if topic == .remoteLogMetadataTopic { disableCleanup(ofRemoteLogMetadata: &configuration) }
         var topicSettings = TopicSettings(
             configuration,
             producerExpiration: context.brokerSettings.duration("producer.id.expiration.ms"),
@@ -38,12 +40,32 @@ package final class TopicSettingsCache {
             warnOfTieredStorage(topic)
         }
         // Topics without overrides share one value. There may be thousands, and building one takes hundreds of lookups.
-        if overrides.isEmpty {
+        if usesDefaults {
             defaultTopicSettings = topicSettings
         } else {
             settingsByTopic[topic] = topicSettings
         }
         return topicSettings
+    }
+
+    /// Disables retention and compaction for `__remote_log_metadata`, whether they are configured for that topic or for
+    /// the broker. A remote segment whose metadata has been removed cannot be read after the next restart.
+    private func disableCleanup(ofRemoteLogMetadata configuration: inout TopicConfiguration) {
+        guard
+            configuration.retention != nil || configuration.retentionBytes != nil
+                || configuration.isCompacted
+        else { return }
+        (configuration.retention, configuration.retentionBytes) = (nil, nil)
+        configuration.isCompacted = false
+        context.node.log.write(
+            .warn, "remoteLogMetadataRetentionIgnored", peer: "metadata",
+            [
+                "topic": Identifier.remoteLogMetadataTopic,
+                "cause":
+                    "The topic has a retention limit or is compacted, which could make remote records "
+                    + "unreadable. This broker ignores these configs, but a Kafka broker applies them.",
+                "remedy": Remedy.keepRemoteLogMetadata,
+            ])
     }
 
     /// Logs a warning for a tiered topic on a broker without tiered storage. The topic's replicas on this broker ignore

@@ -178,6 +178,10 @@ extension Remedy {
         "set remote.log.storage.system.enable and remote.log.storage.url as on the other brokers, and restart the "
             + "broker")
 
+    package static let keepRemoteLogMetadata = keepingData(
+        "set retention.ms=-1, retention.bytes=-1 and cleanup.policy=delete on __remote_log_metadata"
+    )
+
     static func enableTiering(of topic: Identifier) -> Remedy {
         .keepingData(
             "enable tiered storage again",
