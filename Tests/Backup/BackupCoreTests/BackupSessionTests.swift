@@ -219,6 +219,42 @@ struct BackupSessionTests {
         #expect(chains == [ObjectName.chainMax, nil, nil])
     }
 
+    @Test(arguments: [Int8(0), 1])
+    mutating func `a message of an old format is reported with a remedy, and is never skipped`(
+        magic: Int8
+    ) throws {
+        session.gapDelay = .zero
+        session.receive(highWatermarks: [partition: Offset(100)], in: topology, now: Timestamp(0))
+        try fetch(0)
+        var message = ByteWriter()
+        message.int64(1)
+        message.int32(magic == 0 ? 14 : 22)
+        message.int32(0)
+        message.int8(magic)
+        message.int8(0)
+        if magic == 1 { message.int64(0) }
+        message.int32(-1)
+        message.int32(-1)
+        let result = BackupSession.FetchResult.records(message.finish())
+        let error = #expect(throws: BackupError.self) { try receive(result) }
+        #expect(
+            error?.description.hasPrefix("t-0 has records in message format v\(magic) at offset 1.")
+                == true)
+        #expect(error?.description.contains("--exclude") == true)
+        #expect(fetchOffset == Offset(1))
+    }
+
+    @Test(arguments: [UInt8(0), 1])
+    mutating func `a batch with a corrupt magic byte is reported as corrupt, not as an old format`(
+        magic: UInt8
+    ) throws {
+        guard case .records(let batch) = try records(0) else { return }
+        var bytes = batch.array
+        bytes[RecordBatchHeader.FieldOffset.magic] = magic
+        let error = #expect(throws: BackupError.self) { try receive(.records(SharedBytes(bytes))) }
+        #expect(error?.description.hasSuffix("the batch is corrupt.") == true)
+    }
+
     @Test mutating func `a gap beyond the limit extends the last gap`() throws {
         session.gapDelay = .zero
         session.receive(highWatermarks: [partition: Offset(1_000)], in: topology, now: Timestamp(0))

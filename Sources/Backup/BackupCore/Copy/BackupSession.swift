@@ -327,6 +327,10 @@ package struct BackupSession {
             let intact = IntactBatches(records)
             guard intact.isFollowedByDamage else { throw error }
             guard intact.first == nil else { return try copy(intact.bytes, of: log, now: now) }
+            // Consumers can read the messages of an old format, so the backup must not skip them as a gap.
+            if let magic = OldMessageFormat.magic(atStartOf: records) {
+                throw OldMessageFormat.error(magic: magic, in: log.partition, at: fetch.offset)
+            }
             try receiveFailure(of: fetch, cause: "the batch is corrupt", now: now)
             return true
         }
