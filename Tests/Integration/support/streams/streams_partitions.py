@@ -29,6 +29,25 @@ def generate(generator, count):
     return records
 
 
+def without_short_lived_rows(records, earlier):
+    """Removes each deletion of a row that `records` have created. `earlier` are the records that precede `records`.
+
+    As in Kafka Streams, a record cache forwards nothing for a row that is created and deleted between two flushes. A
+    join that has read the row in the meantime keeps its result, so the result would depend on timing.
+    """
+    latest = {(topic, key): value for topic, _, key, value in earlier}
+    created, kept = set(), []
+    for record in records:
+        topic, _, key, value = record
+        if value is None and (topic, key) in created:
+            continue
+        if value is not None and latest.get((topic, key)) is None:
+            created.add((topic, key))
+        latest[topic, key] = value
+        kept.append(record)
+    return kept
+
+
 class PartitionScenarios(ApplicationCase):
     """A mixin that runs against both Martlet and Apache Kafka."""
 
@@ -67,9 +86,11 @@ class PartitionScenarios(ApplicationCase):
             }
         )
         generator, records = random.Random(34), []
-        # The second instance has no local state, and no cache that would combine updates.
-        for cache_bytes in 1 << 20, 0:
+        # The second instance has no local state. Only that instance has a cache, which combines updates.
+        for cache_bytes in 0, 1 << 20:
             added = generate(generator, 150)
+            if cache_bytes:
+                added = without_short_lived_rows(added, records)
             for topic, time_ms, key, value in added:
                 self.producer.produce(f"{self.name}-{topic}", key=key, value=value, timestamp=time_ms)
             self.send()
