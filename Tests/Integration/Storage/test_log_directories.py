@@ -1,16 +1,19 @@
 """Tests multiple log directories: replica placement, and the failure of one directory (KIP-112, KIP-858)."""
 
+import concurrent.futures
 import glob
 import json
 import os
 import shutil
 import subprocess
+import threading
 import time
 import unittest
 
 from confluent_kafka import Producer
 
 from support.checker import check, read_all
+from support.clients.raw_client import RawClient, batch, produce_fields, record
 from support.cluster import run
 from support.storage.compacted import KeyedLoad, newest_on_disk
 from support.storage.log_directories import Directories
@@ -101,6 +104,36 @@ class Moves(Directories):
         )
         load.stop()
         check(self.cluster.bootstrap, [load])
+
+    def test_producers_get_no_error_while_the_leader_moves_between_log_directories(self):
+        self.begin(1, ["a", "b"])
+        self.cluster.create_topic("orders", 1, 1)
+        stopping = threading.Event()
+
+        def produce():
+            """Returns the error code of each request. With acks=1, a request is in flight at almost all times."""
+            codes = []
+            with RawClient(self.node.port, timeout=60) as client:
+                while not stopping.is_set():
+                    records = batch(record(b"value"), 1, producer=7, sequence=len(codes))
+                    response = client.call("Produce", 8, **produce_fields("orders", [(0, records)], acks=1))
+                    codes.append(response["Responses"][0]["PartitionResponses"][0]["ErrorCode"])
+            return codes
+
+        first = self.load("orders", 1)
+        first.wait_acknowledged(1)
+        first.stop()
+        place = self.places("orders")[0][False]
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            codes = pool.submit(produce)
+            try:
+                for _ in range(4):
+                    place = "b" if place == "a" else "a"
+                    self.assertEqual(self.alter(os.path.join(self.node.directory, place), "orders", 0), {0: 0})
+                    self.wait_until("the replica has moved", lambda to=place: self.places("orders") == {0: {False: to}})
+            finally:
+                stopping.set()
+            self.assertEqual(set(codes.result()), {0})
 
     def test_a_throttled_log_directory_move_completes_when_the_throttle_is_removed(self):
         self.begin(1, ["a", "b"])

@@ -17,7 +17,7 @@ internal import Telemetry
 ///        └──────── cancelled, disk full, directory failed, partition removed ─▶ stopped
 ///
 /// The source directory's background thread reads one chunk at a time, and the event loop appends it to the future log.
-/// The partition rejects appends between the last chunk and the swap, and producers and fetchers retry. If the target
+/// The partition blocks appends between the last chunk and the swap. Producers wait, and fetchers retry. If the target
 /// directory fills up, the copy is deleted so that it does not block other writes to that directory.
 ///
 /// If the current log has a corrupt range that cannot be repaired in place, the first section of the copy is fetched

@@ -42,7 +42,7 @@ extension Partition {
         guard part.isFromCoordinator || replicaManager.descriptors.mayOpenFiles() else {
             return .rejected(.failure(.kafkaStorageError, "The broker has too many open files."))
         }
-        // The error is retriable, so the producer sends the batch again.
+        // A producer's batch arrives here only after it has waited for its request's timeout. The error is retriable.
         guard !areAppendsBlocked else { return .rejected(.failure(.notLeaderOrFollower)) }
         if acknowledgement == .all, leader?.hasEnoughInSync == false, let leader {
             return .rejected(

@@ -77,11 +77,12 @@ extension RecordAppender {
                 }
             }
             let done = checked
-            me.post { $0.appendValidated(done, of: batch) }
+            me.post { $0.resumeAppends(with: done, of: batch) }
         }
     }
 
-    private func appendValidated(_ part: PartitionProduceRequest, of batch: ShardProduceRequest) {
+    /// Appends the batch for which the partition's queue has waited, and then the queued batches.
+    func resumeAppends(with part: PartitionProduceRequest, of batch: ShardProduceRequest) {
         guard !context.isClosed else { return }
         validationQueue.setValidating(false, part.key)
         produce(batch.with([part]))
@@ -111,7 +112,7 @@ extension RecordAppender {
         guard let failure else {
             var part = part
             (part.isDequeued, part.hasRefreshedSchemas, part.validationResult) = (true, true, nil)
-            return appendValidated(part, of: batch)
+            return resumeAppends(with: part, of: batch)
         }
         let outcome = rejectionOutcome(
             .failure(.requestTimedOut, "The schema ID could not be validated: \(failure)"), to: part

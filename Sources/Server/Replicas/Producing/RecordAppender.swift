@@ -34,6 +34,7 @@ package final class RecordAppender {
                 outcomes.append((part.index, rejectionOutcome(error, to: part)))
                 continue
             }
+            if holdsWhileLogIsBlocked(part, of: batch, for: partition) { continue }
             if part.verification != nil, !part.isVerified,
                 holdsForVerification(part, of: batch, for: partition)
             {

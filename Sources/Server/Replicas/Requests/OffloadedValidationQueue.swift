@@ -4,7 +4,8 @@ internal import Model
 /// hundreds of megabytes and take a second to validate.
 ///
 /// The log directory's background thread validates such batches one at a time, and later batches for the same partition
-/// wait. The same queues hold the appends that exceed the `AppendWorkBudget` of one event loop iteration.
+/// wait. The same queues hold the appends that exceed the `AppendWorkBudget` of one event loop iteration, and the
+/// appends to a log that is briefly blocked.
 package struct OffloadedValidationQueue {
     /// The largest decompressed size, in bytes, that is validated on the partition's event loop.
     package static let inlineDecompressedBytesMax = 4 << 20
@@ -15,7 +16,7 @@ package struct OffloadedValidationQueue {
         /// The queued appends in order. Entries before `head` have been removed.
         var entries: [Entry?] = []
         var head = 0
-        /// True while a background thread validates the batch that precedes the entries.
+        /// True while the batch that precedes the entries waits for its validation or for a blocked log.
         var isValidating = false
     }
 

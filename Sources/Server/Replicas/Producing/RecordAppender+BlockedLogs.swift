@@ -1,0 +1,30 @@
+internal import Model
+internal import Ports
+internal import ServerCore
+
+extension RecordAppender {
+    /// The interval at which a held batch checks whether its partition accepts appends again.
+    private static let blockedLogPollInterval = Duration.milliseconds(2)
+
+    /// Returns true if the records must wait because the leader's log is briefly blocked, for example at the end of a
+    /// move between log directories. The later batches of the partition wait behind these records.
+    ///
+    /// A Kafka broker returns no error in this situation, and even a retriable error makes KafkaJS duplicate or lose
+    /// the records of other partitions. After the request's timeout, the partition rejects the batch.
+    func holdsWhileLogIsBlocked(
+        _ part: PartitionProduceRequest, of batch: ShardProduceRequest, for partition: Partition
+    ) -> Bool {
+        guard partition.areAppendsBlocked, partition.leader != nil,
+            context.loop.now < batch.deadline
+        else { return false }
+        validationQueue.open(part.key)
+        validationQueue.setValidating(true, part.key)
+        var held = part
+        held.isDequeued = true
+        context.loop.scheduleTimer(at: context.loop.now + Self.blockedLogPollInterval) {
+            [weak self] in
+            self?.resumeAppends(with: held, of: batch)
+        }
+        return true
+    }
+}
