@@ -9,8 +9,10 @@ extension LogLoader {
     // MARK: Cutting the log
 
     /// Ends the log at `point`, which is in the active segment, and removes the `later` segments.
+    ///
+    /// - Parameter committedEnd: The offset below which the removed records are known to have been committed.
     func cutLog(
-        at point: LogPoint, removing later: [Segment], isLoss: Bool, _ evidence: RecoveryEvidence
+        at point: LogPoint, removing later: [Segment], isLoss: Bool, committedEnd: Offset
     ) throws(LogError) {
         let segment = log.active
         let search = try segment.isOnDisk ? Self.search(in: segment) : nil
@@ -38,7 +40,7 @@ extension LogLoader {
                 first..<max(first, end ?? first), copying: removed, of: segment, moving: moved)
             // With the policy `keep`, the records do not count as lost yet. The replica fetches them again from another
             // replica, or reports their loss if it becomes the leader first.
-            let wasCommitted = policy != .keep && (isLoss || point.offset < evidence.highWatermark)
+            let wasCommitted = policy != .keep && (isLoss || point.offset < committedEnd)
             let destination = try setAside(tail, wasCommitted ? .committed : .possiblyCommitted)
             for segment in moved.reversed() { try log.moveLogFile(of: segment, to: destination) }
             if !moved.isEmpty { try log.syncDestination(destination) }

@@ -103,7 +103,6 @@ struct LogLoader {
         evidence.wasCleanShutdown = history.wasCleanShutdown
         evidence.recoveryPoint =
             manifest == nil && head.isRecoveryPointStale ? .zero : history.recoveryPoint
-        evidence.highWatermark = head.isRecoveryPointStale ? .zero : salvage?.highWatermark ?? .zero
         // After a truncation, the checkpointed log start offset may be too high, so only the manifest's value counts.
         let isCheckpointValid = head.generation == 0
         evidence.startOffset = max(
@@ -200,6 +199,9 @@ struct LogLoader {
     private func execute(
         _ plan: RecoveryPlan, _ examined: inout [Examined], _ evidence: RecoveryEvidence
     ) throws(LogError) {
+        // After a truncation, the checkpointed high watermark may describe records that the log no longer has.
+        let committedEnd =
+            local.manifest.head.isRecoveryPointStale ? .zero : salvage?.highWatermark ?? .zero
         let empty = Segment(
             at: plan.cut?.segment ?? evidence.startOffset, in: log.directory, on: fileSystem,
             isOnDisk: false, now: now)
@@ -220,7 +222,8 @@ struct LogLoader {
         // The manifest must durably record the loss before the truncation removes the damaged bytes that reveal it.
         if plan.loss != nil { try local.storeWithdrawal(by: .now) }
         if let cut = plan.cut {
-            try cutLog(at: cut, removing: later, isLoss: plan.loss != nil, evidence)
+            try cutLog(
+                at: cut, removing: later, isLoss: plan.loss != nil, committedEnd: committedEnd)
         }
     }
 

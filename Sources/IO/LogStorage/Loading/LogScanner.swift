@@ -188,7 +188,7 @@ struct LogScanner {
     private mutating func assessMisplaced(
         _ header: RecordBatchHeader, _ claim: LocatedSpan?
     ) throws(LogError) -> Fault {
-        if claim == nil, point.offset >= task.durableEnd, hasTornBaseOffset(header) {
+        if claim == nil, point.offset >= task.durableEnd, try hasTornBaseOffset(header) {
             return .remainder(.tornWrite)
         }
         let end = point.position + header.sizeInBytes
@@ -237,7 +237,7 @@ struct LogScanner {
             file: search.file, end: min(search.end, claim?.end.position ?? .max))
         let found = try claimed.nextBatch(
             after: point.position, expected: point.offset, minEpoch: epoch ?? .none)
-        let isTorn = try isTornWrite(repair, upTo: found?.position ?? search.end) && patch == nil
+        let isTorn = try isTornWrite(repair, patch, upTo: found?.position ?? search.end)
         if isTorn, claim == nil, point.offset >= task.durableEnd { return .remainder(.tornWrite) }
         if let found, let fault = damage(upTo: found.position, found.header.baseOffset, claim) {
             return fault
@@ -272,20 +272,50 @@ struct LogScanner {
         corrections.append((patch, point.offset))
     }
 
+    // MARK: Torn writes
+
+    /// Returns the position at which the disk sector that contains `position` ends.
+    private static func sectorEnd(after position: Int) -> Int {
+        (position / sectorBytes + 1) * sectorBytes
+    }
+
+    private func isZeroed(_ bytes: Range<Int>) throws(LogError) -> Bool {
+        try search.file.readExactly(at: Int64(bytes.lowerBound), count: bytes.count).isZero(from: 0)
+    }
+
     /// Returns true if a torn write can explain why the batch's base offset is too low. A disk sector can end within
-    /// the base offset field. If that sector was not written, the leading bytes of the field are zeros. The batch still
-    /// passes its CRC check, because the CRC does not cover the base offset.
-    private func hasTornBaseOffset(_ header: RecordBatchHeader) -> Bool {
-        let bytesInSector = Self.sectorBytes - point.position % Self.sectorBytes
-        return header.baseOffset < point.offset
-            && header.baseOffset.rawValue.leadingZeroBitCount >= bytesInSector * 8
+    /// the base offset field, or within the leading zeros of the length field that follows it. If that sector was not
+    /// written, the batch starts with zeros. The batch still passes its CRC check, which does not cover these fields.
+    private func hasTornBaseOffset(_ header: RecordBatchHeader) throws(LogError) -> Bool {
+        let firstPart = point.position..<Self.sectorEnd(after: point.position)
+        guard header.baseOffset < point.offset, firstPart.count < RecordBatchHeader.lengthPrefix
+        else { return false }
+        return try isZeroed(firstPart)
+    }
+
+    /// Returns true if the bytes up to `end` include a whole sector of zeros, or if the invalid batch starts with zeros
+    /// that include its length field and reach the end of a sector.
+    private func hasZeroedSector(upTo end: Int) throws(LogError) -> Bool {
+        var part = point.position..<Self.sectorEnd(after: point.position)
+        while part.upperBound <= end {
+            if part.count >= RecordBatchHeader.lengthPrefix, try isZeroed(part) { return true }
+            part = part.upperBound..<Self.sectorEnd(after: part.upperBound)
+        }
+        return false
     }
 
     /// Returns true if a power failure can explain the invalid batch: the file ends within the batch, or the bytes up
     /// to `end` include a part of a sector that was never written and therefore reads as zeros.
-    private func isTornWrite(_ repair: BatchHeaderRepair, upTo end: Int) throws(LogError) -> Bool {
+    ///
+    /// A zeroed sector counts even if a flipped bit can explain the batch too. For a large batch, the CRC often points
+    /// to a flipped bit by chance.
+    private func isTornWrite(
+        _ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?, upTo end: Int
+    ) throws(LogError) -> Bool {
         let start = point.position
         guard let header = try search.headerBytes(at: start) else { return true }
+        if try hasZeroedSector(upTo: end) { return true }
+        guard patch == nil else { return false }
         let length: Int32 = header.integer(at: Field.batchLength)
         let batchEnd = start + Int(length) + RecordBatchHeader.lengthPrefix
         if batchEnd > search.end, Offset(header.integer(at: 0)) >= point.offset,
@@ -296,13 +326,11 @@ struct LogScanner {
         if try repair.hasFlippedRecordBit() { return false }
         var position = start
         while position < end {
-            let sectorEnd = min(end, (position / Self.sectorBytes + 1) * Self.sectorBytes)
+            let sectorEnd = min(end, Self.sectorEnd(after: position))
             let partEnd =
                 position > start && batchEnd > position ? min(batchEnd, sectorEnd) : sectorEnd
             let count = min(partEnd - position, RecordBatchHeader.probeSize)
-            if try search.file.readExactly(at: Int64(position), count: count).isZero(from: 0) {
-                return true
-            }
+            if try isZeroed(position..<position + count) { return true }
             position = sectorEnd
         }
         return false

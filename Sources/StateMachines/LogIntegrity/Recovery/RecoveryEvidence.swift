@@ -35,8 +35,6 @@ public struct RecoveryEvidence: Sendable {
     public var wasCleanShutdown = false
     /// The checkpointed recovery point.
     public var recoveryPoint = Offset.zero
-    /// The checkpointed high watermark.
-    public var highWatermark = Offset.zero
     /// The earliest offset that consumers may read.
     public var startOffset = Offset.zero
     /// The highest offset that evidence outside the manifest and the checkpoint files proves to have been durable.

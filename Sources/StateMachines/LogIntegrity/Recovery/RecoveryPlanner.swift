@@ -16,7 +16,9 @@ public struct RecoveryPlanner: Sendable {
 
     /// The offset below which the indexes, the leader epochs and the producer state are durable.
     public let recoveryPoint: Offset
-    /// The highest offset that is known to have been durable.
+    /// The highest offset that a completed sync proves to have been durable. The checkpointed high watermark proves
+    /// nothing, because it passes unsynced records in a topic with `flush.before.ack=false`, in a follower that is
+    /// catching up, and in Apache Kafka.
     public let provenEnd: Offset
     /// The examination of each segment, in ascending order.
     public private(set) var examinations: [SegmentExamination] = []
@@ -71,7 +73,7 @@ public struct RecoveryPlanner: Sendable {
                 isTrusted: matches && isCheckpointed,
                 scanStart: isAdopted ? recoveryPoint : min(recoveryPoint, claimed.end.offset),
                 gapEnd: gapEnd(inSegmentAt: base),
-                durableEnd: distrustsHoles ? Offset(.max) : max(provenEnd, evidence.highWatermark))
+                durableEnd: distrustsHoles ? Offset(.max) : provenEnd)
         }
     }
 
