@@ -4,8 +4,9 @@ public import Ports
 
 /// An in-memory file system that simulates power failures, in which unsynced data is randomly lost, kept or torn.
 ///
-/// Directory entries and file contents are durable only after a sync, which is all that a real disk guarantees. The
-/// file system is not thread-safe.
+/// Directory entries and file contents are durable only after a sync, which is all that a real disk guarantees. As on
+/// Linux, the writes of a failed sync stay visible, but no later sync makes them durable. The file system is not
+/// thread-safe.
 public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
     // SAFETY: `@unchecked Sendable` is sound because tests use each file system from one thread.
     struct Change {
@@ -19,6 +20,24 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
         var durable: [UInt8] = []
         /// The writes since the last sync. A change with nil `bytes` is a truncation to `offset`.
         var changes: [Change] = []
+
+        /// Makes the changes and the file's size durable.
+        func syncSucceeded() {
+            for change in changes {
+                guard let written = change.bytes else {
+                    resize(&durable, to: change.offset)
+                    continue
+                }
+                let end = change.offset + written.count
+                resize(&durable, to: max(durable.count, end))
+                durable.replaceSubrange(change.offset..<end, with: written)
+            }
+            resize(&durable, to: bytes.count)
+            changes = []
+        }
+
+        /// Forgets the unsynced writes, although they stay visible until the next power failure.
+        func syncFailed() { changes.removeAll { $0.bytes != nil } }
     }
 
     final class Directory {
@@ -308,7 +327,7 @@ public final class MemoryFileSystem: FileSystem, @unchecked Sendable {
 
     /// Randomly applies, drops or tears each unsynced change, because the disk may write them in any order.
     private func loseBytes(_ node: Node) {
-        guard !node.changes.isEmpty else { return }
+        guard !node.changes.isEmpty else { return node.bytes = node.durable }
         var bytes = node.durable
         let mode = random.nextInt(4)
         for (index, change) in node.changes.enumerated() {
@@ -412,10 +431,15 @@ final class MemoryFile: File, @unchecked Sendable {
 
     func sync() throws(FileError) {
         try check("sync")
-        try system.takeStep("sync", path)
+        do throws(FileError) {
+            try system.takeStep("sync", path)
+        } catch {
+            // After a simulated crash, the process has not started the sync.
+            if system.stepsUntilCrash > 0 { node.syncFailed() }
+            throw error
+        }
         system.recordSync()
-        node.durable = node.bytes
-        node.changes = []
+        node.syncSucceeded()
     }
 
     func isResident(at offset: Int64, count: Int) -> Bool { true }

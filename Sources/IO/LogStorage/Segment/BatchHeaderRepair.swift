@@ -26,10 +26,20 @@ struct BatchHeaderRepair {
         }
 
         /// Applies the patch to the segment file and syncs the file.
+        ///
+        /// If the sync fails, this method restores the corrupt bytes. Otherwise the page cache would keep the patch and
+        /// hide the corruption that remains on the disk, so a restarted broker would not repair the batch again.
         func write(to file: any File) throws(LogError) {
+            let start = Int64(batch.lowerBound + position)
+            let corruptBytes = try file.readExactly(at: start, count: bytes.count)
             try syncing { () throws(FileError) in
-                try file.write([bytes], at: Int64(batch.lowerBound + position))
-                try file.sync()
+                try file.write([bytes], at: start)
+                do throws(FileError) {
+                    try file.sync()
+                } catch {
+                    try file.write([corruptBytes], at: start)
+                    throw error
+                }
             }
         }
     }
