@@ -31,8 +31,8 @@ public final class InvariantChecker {
     private let quorum: QuorumInvariants
     private let votes: VoteInvariants
     private let electionFiles: QuorumStateFileInvariants
-    private let metadata: MetadataInvariants
-    private let partitions: PartitionInvariants
+    let metadata: MetadataInvariants
+    let partitions: PartitionInvariants
     private let leases: LeaseInvariants
     private let setAside: SetAsideInvariants
     /// The topics to which the replication invariants do not apply.

@@ -72,6 +72,11 @@ final class PartitionCheckState {
     var uncleanLeader: BrokerID?
     /// For each node that may still have records which an unclean election has discarded, the first such offset.
     var divergedReplicas: [BrokerID: Offset] = [:]
+    /// For each node that has lost the end of its log, the log end offset before the loss. The entry is removed when
+    /// the replica leads or has caught up with a leader.
+    var endsBeforeLoss: [BrokerID: Offset] = [:]
+    /// True if a replica has become the leader without the records that its disk had lost.
+    var hadLeaderWithLostEnd = false
 
     init(_ name: TopicPartition) { self.name = name }
 

@@ -57,6 +57,14 @@ final class PartitionInvariants {
         for track in partitionStates.values { track.exempted.insert(node) }
     }
 
+    /// Records the log end offset of a stopped replica whose disk is about to lose the end of the log.
+    func willLoseLogEnd(of key: PartitionKey, on node: BrokerID) {
+        guard let track = partitionStates[key], let log = disks.log(of: node, track.name, .visible)
+        else { return }
+        log.refresh()
+        track.endsBeforeLoss[node] = log.end
+    }
+
     func track(_ key: PartitionKey, _ name: TopicPartition) -> PartitionCheckState {
         if let track = partitionStates[key] { return track }
         let track = PartitionCheckState(name)
@@ -125,6 +133,7 @@ final class PartitionInvariants {
         // A follower may apply the configuration change before the leader does, and it then stops fsyncing.
         if !status.flushesBeforeAck { track.isVolatile = true }
         if status.isIncomplete { checkLossIsExplained(on: incarnation.node, track) }
+        trackLostEnd(status, on: incarnation.node, track)
         let observation = PartitionCheckState.ReplicaObservation(status)
         let before = track.observations[incarnation]
         guard before != observation else { return }
@@ -161,6 +170,18 @@ final class PartitionInvariants {
         violations.report(
             .intactLogsAreWhole,
             "\(track.name): node \(node.rawValue) reports a loss, but its disk is intact")
+    }
+
+    /// Records whether a replica that has lost the end of its log leads before it has fetched these records again.
+    private func trackLostEnd(
+        _ status: LocalReplicaStatus, on node: BrokerID, _ track: PartitionCheckState
+    ) {
+        guard !status.isIncomplete, let end = track.endsBeforeLoss.removeValue(forKey: node) else {
+            return
+        }
+        if status.isLeader, status.newestEpochStart ?? status.logEndOffset < end {
+            track.hadLeaderWithLostEnd = true
+        }
     }
 
     private func checkLeaderTenure(

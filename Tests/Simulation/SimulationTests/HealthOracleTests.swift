@@ -34,4 +34,29 @@ struct HealthOracleTests {
         #expect(cluster.timeline.last(.max) { $0.contains("impact=committed") }.count == 1)
         #expect(HealthOracle(watching: [], on: cluster).checkRecovery())
     }
+
+    /// The leader syncs records that no follower fetches, and then loses its last batch. It still has the longest log,
+    /// so it leads again and reports the loss.
+    @Test(arguments: [true, false])
+    func `a lost-records finding is expected only if the checker has seen the loss`(isLossKnown: Bool)
+        throws
+    {
+        var plan = ClusterSpec.separate(controllers: 1, brokers: 3)
+        plan.settings.append("log.journal.bytes=0")
+        let fixture = ScenarioFixture(1, plan, partitionCount: 1)
+        let (cluster, partition) = (fixture.cluster, fixture.topicPartition)
+        let leader = try fixture.leader()
+        for node in cluster.brokers where node !== leader { node.kill() }
+        cluster.time.advance(.milliseconds(200))
+        leader.kill()
+        leader.disk.writeBack()
+        cluster.checker.exempt(leader.id)
+        if isLossKnown { cluster.checker.willLoseLogEnd(of: partition, on: leader.id) }
+        let path = try #require(leader.paths(of: partition, endingIn: ".log").last)
+        leader.disk.resize(path, to: try #require(leader.disk.bytes(of: path)).count - 1)
+        cluster.time.advance(.seconds(2))
+        fixture.finish()
+        #expect(cluster.timeline.last(.max) { $0.contains("impact=lost") }.count == 1)
+        #expect(HealthOracle(watching: [], on: cluster).checkRecovery() == isLossKnown)
+    }
 }

@@ -190,7 +190,7 @@ final class HealthOracle {
                 guard finding.isOf(.setAside, .lostRecords) else { return true }
                 return !finding.partitions.allSatisfy {
                     partitionsWithLostRecords.contains($0) || mayHaveLostRecords($0)
-                        || finding.isOf(.setAside) && mayHaveSetRecordsAside($0, finding)
+                        || isConfirmed(finding, in: $0)
                 }
             }
             if unexpected?.isEmpty == true { return true }
@@ -204,6 +204,16 @@ final class HealthOracle {
             cluster.time.advance(Self.interval / 4)
         }
         return false
+    }
+
+    /// Returns true if the history of a partition justifies a finding about lost or set-aside records.
+    ///
+    /// A replica that has lost synced records may lead if no other replica has them. The broker must then report the
+    /// loss, because it cannot know that the records were uncommitted.
+    private func isConfirmed(_ finding: HealthFinding, in partition: TopicPartition) -> Bool {
+        finding.isOf(.lostRecords)
+            ? cluster.checker.hadLeaderWithLostEnd(in: partition)
+            : mayHaveSetRecordsAside(partition, finding)
     }
 
     /// Returns true if a broker may have set records aside without knowing whether they are still needed. The

@@ -57,12 +57,14 @@ extension FaultInjector {
 
     /// Removes up to three of the newest segments of a log, and may shorten the last remaining segment.
     private func loseLogEnd(on node: SimulatedNode) -> Bool {
-        let paths = node.paths(of: cluster.pick(durablePartitions), endingIn: ".log")
+        let partition = cluster.pick(durablePartitions)
+        let paths = node.paths(of: partition, endingIn: ".log")
         guard replaced == nil, paths.count > 3 else { return false }
         replaced = node.id
         cluster.checker.exempt(node.id)
         let removedCount = cluster.randomInt(0...3)
         restart(node) {
+            cluster.checker.willLoseLogEnd(of: partition, on: node.id)
             let last = paths[paths.count - removedCount - 1]
             if removedCount == 0 || cluster.isChosen(oneIn: 2) {
                 let size = node.disk.bytes(of: last)?.count ?? 0
