@@ -32,6 +32,23 @@ struct DiskTests {
         #expect(disk.bytes(of: path)?.utf8 == "kept")
     }
 
+    @Test(arguments: [false, true])
+    func `the bytes of a failed fsync survive a power loss only if they are written again`(
+        isWrittenAgain: Bool
+    ) throws {
+        let file = try write("lost")
+        disk.failsSyncs = true
+        #expect(throws: FileError.self) { try file.sync() }
+        disk.recover()
+        if isWrittenAgain { try file.write([SharedBytes(utf8: "lost")], at: 0) }
+        try file.write([SharedBytes(utf8: "kept")], at: 4)
+        try file.sync()
+        disk.writeBack()
+        #expect(disk.bytes(of: path)?.utf8 == "lostkept")
+        disk.losePower()
+        #expect(disk.bytes(of: path)?.utf8 == (isWrittenAgain ? "lostkept" : "\0\0\0\0kept"))
+    }
+
     @Test
     func
         `a file that was moved to another directory does not return after both directories are synced`()

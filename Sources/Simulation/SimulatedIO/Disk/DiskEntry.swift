@@ -7,6 +7,8 @@ package final class DiskFile {
     enum Change {
         case wrote(SharedBytes, at: Int)
         case resized(to: Int)
+        /// A write whose fsync has failed. Its bytes stay visible, but they never reach the disk.
+        case markedClean
     }
 
     static let sectorBytes = 512
@@ -21,6 +23,8 @@ package final class DiskFile {
     var lastWritten = Timestamp(0)
     /// The number of modifications to the file that are durable.
     private var changesDurable = 0
+    /// True if the visible content may have bytes that are neither durable nor part of `changes`.
+    private var hasFailedWrites = false
     /// The callbacks that receive the lowest file offset of each change to the visible content.
     package var contentObservers: [(Int) -> Void] = []
     /// The callbacks that receive the lowest file offset of each change to the durable content.
@@ -94,16 +98,33 @@ package final class DiskFile {
 
     func synced(_ mark: SyncSnapshot) {
         guard mark.changes > changesDurable else { return }
-        durable = mark.content
         let count = mark.changes - changesDurable
+        durable = hasFailedWrites ? durableContent(after: changes[..<count]) : mark.content
         for change in changes[..<count] {
             switch change {
             case .wrote(_, let offset): durableContentChanged(from: offset)
             case .resized(let size): durableContentChanged(from: size)
+            case .markedClean: break
             }
         }
         changes.removeFirst(count)
         changesDurable = mark.changes
+    }
+
+    /// Records a failed fsync. Linux marks the pages of such an fsync as clean and keeps them in the page cache, so a
+    /// later fsync succeeds without writing them.
+    func syncFailed(_ mark: SyncSnapshot) {
+        for index in 0..<max(0, mark.changes - changesDurable) {
+            guard case .wrote = changes[index] else { continue }
+            changes[index] = .markedClean
+            hasFailedWrites = true
+        }
+    }
+
+    private func durableContent(after changes: ArraySlice<Change>) -> FileExtents {
+        var result = durable
+        for change in changes { apply(change, to: &result) }
+        return result
     }
 
     /// Returns the file as found after a power loss. Of the unsynced changes it keeps none, all, a random subset of
@@ -114,7 +135,7 @@ package final class DiskFile {
         if !changes.isEmpty {
             switch random.nextInt(4) {
             case 0: break
-            case 1: left = content
+            case 1: left = hasFailedWrites ? durableContent(after: changes[...]) : content
             case 2: keepSectors(&left, &random)
             default: keepPrefix(&left, &random)
             }
@@ -142,6 +163,7 @@ package final class DiskFile {
                     }
                     position = end
                 }
+            case .markedClean: break
             }
         }
     }
@@ -162,6 +184,7 @@ package final class DiskFile {
         switch change {
         case .wrote(let bytes, let offset): extents.write(bytes, at: offset)
         case .resized(let size): extents.resize(to: size)
+        case .markedClean: break
         }
     }
 }

@@ -74,7 +74,12 @@ final class SimulatedFile: File, @unchecked Sendable {
 
     /// Completes an fsync, which makes the content captured at its start durable.
     func finishSync(_ mark: DiskFile.SyncSnapshot) throws(FileError) {
-        try system.failIfDiskFails("fdatasync", path)
+        do throws(FileError) {
+            try system.failIfDiskFails("fdatasync", path)
+        } catch {
+            file.syncFailed(mark)
+            throw error
+        }
         disk.countOperation()
         try check("fdatasync")
         if !disk.ignoresSyncs { file.synced(mark) }
