@@ -16,6 +16,9 @@ final class FileGroupSyncer: Sendable {
     private let threads: WorkerPool
     /// The number of dirty files that need no sync yet, because the journal has their data.
     let deferredFiles = Atomic(0)
+    /// The result of the latest `syncfs`. A failure is permanent, because the failed write may belong to a file of a
+    /// later group, and the kernel does not report that write again.
+    private let syncfsResult = Mutex<Int64>(0)
 
     /// True if this syncer may use `syncfs` for a large group.
     var canUseSyncfs: Bool { root != nil }
@@ -98,7 +101,10 @@ final class FileGroupSyncer: Sendable {
                 deferredCount: deferredFiles.load(ordering: .relaxed),
                 dirtyBytes: martlet_dirty_bytes)
         else { return syncEach(files, paths, progress) }
-        let result = Int64(martlet_syncfs(root.descriptor))
+        let result = syncfsResult.withLock { result in
+            if result >= 0 { result = Int64(martlet_syncfs(root.descriptor)) }
+            return result
+        }
         let ofFiles = files.map { file in
             // `syncfs` does not cover files on another device or other `File` implementations.
             guard let ours = file as? LinuxFile, ours.device == root.device else {

@@ -28,6 +28,8 @@ public final class LinuxFile: PageCachedFile {
     private let inherited = Mutex(UnverifiedRanges())
     /// Whether `unchecked` or `inherited` has a range. It lets the zero-copy send path skip the locks.
     private let hasUnchecked = Atomic<Bool>(false)
+    /// The error of the first failed sync. The lock is held during a sync, so that no concurrent sync misses the error.
+    private let syncFailure = Mutex<FileError?>(nil)
 
     /// Takes ownership of an open descriptor.
     init(adopting raw: Int32, path: String) throws(FileError) {
@@ -297,9 +299,19 @@ public final class LinuxFile: PageCachedFile {
         }
     }
 
+    /// Syncs the file. After a failure, all later calls throw the same error. The kernel reports a failed write only
+    /// once and marks its pages clean, so a later `fdatasync` would succeed without writing them.
     public func sync() throws(FileError) {
-        try using("fdatasync") { raw throws(FileError) in
-            try checked(Int64(martlet_fdatasync(raw)), "fdatasync", path)
+        try syncFailure.withLock { failure throws(FileError) in
+            if let failure { throw failure }
+            do throws(FileError) {
+                try using("fdatasync") { raw throws(FileError) in
+                    try checked(Int64(martlet_fdatasync(raw)), "fdatasync", path)
+                }
+            } catch {
+                failure = error
+                throw error
+            }
         }
         LinuxFlusher.Progress.ofCurrentTask?.syncCompleted()
     }

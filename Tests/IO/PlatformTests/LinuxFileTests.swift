@@ -33,6 +33,19 @@ struct LinuxFileTests {
         #expect(try file.read(at: 100, count: 50).array == Array(expected[100..<150]))
     }
 
+    /// The descriptor refers to `/dev/null` during the first sync, because that device rejects `fdatasync`.
+    @Test func `every sync after a failed sync fails too`() throws {
+        let path = try make().path
+        let (raw, regular) = (
+            try files.descriptor("/dev/null", O_RDWR), try files.descriptor(path, O_RDWR)
+        )
+        defer { close(regular) }
+        let file = try LinuxFile(adopting: raw, path: path)
+        #expect(throws: FileError.self) { try file.sync() }
+        try #require(dup2(regular, raw) == raw && fdatasync(raw) == 0)
+        #expect(throws: FileError.self) { try file.sync() }
+    }
+
     @Test func `a read returns fewer bytes than requested only at the end of the file`() throws {
         let file = try make()
         try file.write([[1, 2, 3]], at: 0)

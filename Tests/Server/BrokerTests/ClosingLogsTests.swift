@@ -87,6 +87,20 @@ struct ClosingLogsTests {
         }
     }
 
+    @Test func `a shutdown after a failed sync does not record the failed batches as synced`()
+        throws
+    {
+        let partition = try #require(shard.replicaManager.partitionsInOrder.first)
+        disk.fault = { operation, _ in operation == "sync" ? .failed : nil }
+        partition.syncIfNeeded()
+        loop.run(.seconds(1))
+        try #require(partition.directory.isOffline)
+        disk.fault = { _, _ in nil }
+        stop()
+        #expect(
+            try ManifestHead.read(in: partition.log.directory, on: disk)?.syncedPoint.offset == 0)
+    }
+
     @Test func `no clean shutdown marker is written if a log fails to sync`() throws {
         disk.fault = { operation, path in
             operation == "sync" && path.hasSuffix("orders-7/00000000000000000000.log")

@@ -19,7 +19,9 @@ struct GroupCommitTests {
 
         var pendingSyncs: [[String]] { requests.withLock { $0.map(\.paths) } }
 
-        func end(_ index: Int) { requests.withLock { $0.remove(at: index) }.end(nil) }
+        func end(_ index: Int, failure: FileError? = nil) {
+            requests.withLock { $0.remove(at: index) }.end(failure)
+        }
 
         func sync(
             _ files: [any File], paths: [SyncPath], on loop: any EventLoop,
@@ -78,6 +80,21 @@ struct GroupCommitTests {
         try #require(flusher.pendingSyncs == [["orders-1"], ["orders-2"]])
         flusher.end(1)
         #expect(partitions.map(\.log.durableOffset) == [1, 2])
+    }
+
+    @Test func `an fsync that succeeds after a failed fsync of the same log makes nothing durable`()
+        throws
+    {
+        try write(0)
+        partitions[0].advanceRecoveryPoint {}
+        try #require(flusher.pendingSyncs.count == 2)
+        flusher.end(0, failure: FileError(.failed, operation: "fdatasync", path: "", reason: "EIO"))
+        flusher.end(0)
+        let log = partitions[0].log
+        #expect(
+            [log.durableOffset, log.recoveryPoint, log.manifestHead.syncedPoint.offset] == [
+                1, 1, 1,
+            ])
     }
 
     @Test func `all writes that arrive during an fsync share one follow-up fsync`() throws {

@@ -52,6 +52,8 @@ package struct PartitionSyncRequest {
             partition.syncFailed(failure, in: directory)
             return
         }
+        // A sync that follows a failed sync succeeds without writing the failed pages, so it proves nothing.
+        guard !directory.isOffline else { return }
         partition.flushCompleted(ticket, of: log)
     }
 }

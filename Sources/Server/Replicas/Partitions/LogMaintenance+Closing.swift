@@ -71,7 +71,9 @@ extension LogMaintenance {
             let bound = LoopBound((group, ended), on: loop)
             directory.flusher.sync(group.map(\.ticket), on: loop) { failure in
                 var manifests: [SyncPath] = []
-                for (partition, ticket) in bound.take().0 where failure == nil {
+                // In an offline directory, an earlier sync may have failed. This sync then proves nothing.
+                let isDurable = failure == nil && !directory.isOffline
+                for (partition, ticket) in bound.take().0 where isDurable {
                     let (log, claimed) = (partition.log, partition.log.manifestHead)
                     log.flushCompleted(ticket)
                     guard log.manifestHead != claimed else { continue }
