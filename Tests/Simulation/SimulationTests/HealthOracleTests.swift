@@ -1,3 +1,4 @@
+import Bytes
 import InvariantChecking
 import Metadata
 import Model
@@ -38,7 +39,9 @@ struct HealthOracleTests {
     /// The leader syncs records that no follower fetches, and then loses its last batch. It still has the longest log,
     /// so it leads again and reports the loss.
     @Test(arguments: [true, false])
-    func `a lost-records finding is expected only if the checker has seen the loss`(isLossKnown: Bool)
+    func `a lost-records finding is expected only if the checker has seen the loss`(
+        isLossKnown: Bool
+    )
         throws
     {
         var plan = ClusterSpec.separate(controllers: 1, brokers: 3)

@@ -42,7 +42,7 @@ extension LogLoader {
     /// Removes the `files` below `end`, which belong to segments that the log had deleted before the crash.
     func completeDeletion(below end: Offset, _ files: Set<SegmentFileName>) throws(LogError) {
         // A killed process may not have synced the manifest that withdraws the claims on these segments.
-        try syncing { () throws(FileError) in try fileSystem.sync(.file(local.manifest.path)) }
+        try local.manifest.store(by: .now, claim: { _ in })
         for name in files.filter({ $0.offset < end }).map(\.description).sorted() {
             try removeLeftover(removing: name)
         }

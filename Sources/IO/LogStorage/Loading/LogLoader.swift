@@ -62,6 +62,7 @@ struct LogLoader {
             let hasIndex = files.contains(SegmentFileName(task.baseOffset, .transactionIndex))
             examined.append(try examine(task, hasTransactionIndex: hasIndex))
         }
+        try rewriteUnprovenFiles(examined, recoveryPoint: planner.recoveryPoint)
         if contents.damage == nil, let end = planner.endOfIncompleteLeftovers(examined.map(\.scan))
         {
             try completeDeletion(below: end, files)

@@ -4,7 +4,8 @@ internal import Ports
 internal import Records
 
 /// The verification of one segment during recovery. The scanner reads each batch, rebuilds the index entries and the
-/// spans, and describes what it finds. It never changes the segment file: the `RecoveryPlanner` decides what follows.
+/// spans, and describes what it finds. It never changes the contents of the segment file: the `RecoveryPlanner` decides
+/// what follows.
 struct LogScanner {
     private typealias Field = RecordBatchHeader.FieldOffset
     private static let sectorBytes = 512
@@ -15,6 +16,7 @@ struct LogScanner {
     private let task: SegmentExamination
     private let search: BatchSearch
     private let indexInterval: Int
+    private var rewriter: BatchRewriter
     /// Returns the leader epoch that the leader epoch checkpoint has for an offset.
     private let checkpointedEpoch: (Offset) throws(LogError) -> LeaderEpoch?
     /// The leader epoch of the last valid batch that the scanner has read.
@@ -35,6 +37,7 @@ struct LogScanner {
         self.task = task
         self.indexInterval = indexInterval
         search = BatchSearch(file: try segment.file(), end: fileSize)
+        rewriter = BatchRewriter(search.file, provenEnd: task.provenEnd)
     }
 
     /// The point at which the scan continues.
@@ -70,15 +73,17 @@ struct LogScanner {
         defer { search.file.markVerified(begin..<Int64(point.position)) }
         var scanner = BatchScanner(
             search.file, from: point.position, to: search.end, window: LogLimits.scanWindow)
-        while let header = try scanner.header(), try scanner.batch(header).isCRCValid(),
-            try isInPlace(header)
+        while let header = try scanner.header(), case let batch = try scanner.batch(header),
+            batch.isCRCValid(), try isInPlace(header)
         {
+            try rewriter.add(batch, at: point.position)
             if point.position >= segment.spans.end.position { segment.spans.append(header) }
             segment.updateIndexes(for: header, indexInterval)
             segment.writeIndexes()
             epoch = header.partitionLeaderEpoch
             scanner.skip(header)
         }
+        try rewriter.write()
     }
 
     /// Returns true if a batch with a valid CRC has a base offset and a leader epoch that are valid at its position.
@@ -307,8 +312,8 @@ struct LogScanner {
     /// Returns true if a power failure can explain the invalid batch: the file ends within the batch, or the bytes up
     /// to `end` include a part of a sector that was never written and therefore reads as zeros.
     ///
-    /// A zeroed sector counts even if a flipped bit can explain the batch too. For a large batch, the CRC often points
-    /// to a flipped bit by chance.
+    /// A zeroed sector counts even if a flipped bit can explain the batch too. In a batch of one megabyte, the CRC
+    /// points to a flipped bit for about one in 500 holes.
     private func isTornWrite(
         _ repair: BatchHeaderRepair, _ patch: BatchHeaderRepair.Patch?, upTo end: Int
     ) throws(LogError) -> Bool {

@@ -146,6 +146,10 @@ final class ManifestFile: Sendable {
 
     // MARK: Writing the head
 
+    /// Makes the next `store` write the head even if it has not changed. The body needs no rewrite, because a head
+    /// refers only to a body whose sync has succeeded.
+    func requireRewriteOfHead() { state.withLock { $0.storedHead = nil } }
+
     /// Changes the head in memory. The next `store` writes the change.
     func edit(_ change: (inout ManifestHead) -> Void) {
         state.withLock { change(&$0.manifest.head) }

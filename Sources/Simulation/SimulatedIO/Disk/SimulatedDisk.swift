@@ -5,8 +5,8 @@ public import Ports
 /// The simulated disk of one host. It outlives the processes that use it and models what survives a power loss.
 ///
 /// File content becomes durable through `sync` on the file, and directory entries through `syncDirectory` on the parent
-/// directory. Killing a process loses no data. The writes of a failed `sync` stay visible until the next power loss, but
-/// no later `sync` makes them durable.
+/// directory. Killing a process loses no data. The writes of a failed `sync` stay visible until the next power loss,
+/// but no later `sync` makes them durable.
 public final class SimulatedDisk: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 

@@ -74,6 +74,8 @@ public struct SegmentExamination: Hashable, Sendable {
     /// The limit for offset gaps in the unclaimed part of the segment. A batch there may follow a gap only if the batch
     /// ends at or below this offset.
     public let gapEnd: Offset
+    /// The offset below which a completed sync has covered the batches. Later batches may be only in the page cache.
+    public let provenEnd: Offset
     /// The offset below which invalid bytes cannot be a torn write.
     public let durableEnd: Offset
 }

@@ -72,7 +72,7 @@ public struct RecoveryPlanner: Sendable {
                 baseOffset: base, fileSize: size, nextSegment: next, claims: claimed,
                 isTrusted: matches && isCheckpointed,
                 scanStart: isAdopted ? recoveryPoint : min(recoveryPoint, claimed.end.offset),
-                gapEnd: gapEnd(inSegmentAt: base),
+                gapEnd: gapEnd(inSegmentAt: base), provenEnd: provenEnd,
                 durableEnd: distrustsHoles ? Offset(.max) : provenEnd)
         }
     }

@@ -20,7 +20,7 @@ def mount_skip_reason():
 class SmallDisk:
     """A small ext4 or XFS file system that is loop-mounted on a directory. XFS needs at least 300 MiB."""
 
-    def __init__(self, directory, mebibytes=64, file_system="ext4", image=None, inodes=None):
+    def __init__(self, directory, mebibytes=64, file_system="ext4", image=None, inodes=None, block_size=None):
         self.directory = directory
         self.image = image or directory + ".img"
         self.ballast = os.path.join(directory, "ballast")
@@ -28,6 +28,8 @@ class SmallDisk:
         with open(self.image, "wb") as file:
             file.truncate(mebibytes * MIB)
         options = [*FORMAT_OPTIONS[file_system], *(["-N", str(inodes)] if inodes else [])]
+        if block_size:
+            options += ["-b", str(block_size)]
         subprocess.run([f"mkfs.{file_system}", "-q", *options, self.image], check=True)
         subprocess.run(["mount", "-o", "loop", self.image, directory], check=True)
 
