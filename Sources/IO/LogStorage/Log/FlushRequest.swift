@@ -82,6 +82,8 @@ struct FlushState {
     var epochsChanged = 0
     var epochsSaved = 0
     var journal = JournalProgress()
+    /// An upper bound for the end offset of the log's last transaction marker.
+    var lastMarkerEnd = Offset.zero
     /// The number of bytes appended since the last producer snapshot.
     var bytesSinceSnapshot = 0
     /// Files that need a sync, each with the log offset up to which it holds data.
@@ -113,8 +115,9 @@ struct FlushState {
         waitingForCheckpoint.removeAll { file in request.files.contains { $0 === file } }
     }
 
-    /// Caps the end offsets of the unsynced files after a truncation to `end`.
+    /// Caps the end offsets of the unsynced files and of the last transaction marker after a truncation to `end`.
     mutating func capEndOffsets(to end: Offset) {
+        lastMarkerEnd = min(lastMarkerEnd, end)
         waiting = waiting.map { (min($0.end, end), $0.file) }
     }
 

@@ -10,6 +10,9 @@ extension PartitionLog {
     /// True if a power failure could restore truncated records. The next flush makes the truncation durable.
     public var isTruncationUnsynced: Bool { flushState.isTruncationUnsynced && isOnDisk }
 
+    /// True if a power failure may remove a transaction marker.
+    public var hasUnsyncedTransactionMarker: Bool { durableOffset < flushState.lastMarkerEnd }
+
     /// Returns the files to sync to make all appends so far durable, or nil if they already are.
     public func prepareFlush() -> FlushRequest? {
         guard isOnDisk else { return nil }

@@ -97,6 +97,7 @@ extension PartitionLog {
     func updateProducerState(
         of batch: RecordBatchHeader, _ marker: EndTransactionMarker?, in segment: Segment
     ) throws(LogError) -> AbortedTransaction? {
+        if marker != nil { flushState.lastMarkerEnd = batch.nextOffset }
         guard let aborted = producers?.apply(batch, marker: marker)?.abortedTransaction else {
             return nil
         }

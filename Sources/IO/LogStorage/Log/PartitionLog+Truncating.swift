@@ -96,7 +96,7 @@ extension PartitionLog {
             (head.startOffset, head.gapEnd, head.unlistedEnd) = (earliestOffset, .zero, .zero)
             if isLowered { head.isRecoveryPointStale = true }
         }
-        flushState.logStartChanges = []
+        (flushState.logStartChanges, flushState.lastMarkerEnd) = ([], .zero)
         cleanedUpTo = .zero
         durableOffset = isDirectoryDurable ? offset : .zero
         recoveryPoint = durableOffset

@@ -84,7 +84,7 @@ final class GroupCommit {
         for partition in written where partition.directory === directory {
             partition.syncState = partition.log.isCommitted ? .idle : .syncing
             guard partition.syncState == .syncing else { continue }
-            guard let bytesMax, partition.settings.flushBeforeAck,
+            guard let bytesMax, partition.needsSyncBeforeAck,
                 let commit = partition.log.prepareJournaledCommit(), commit.encodedSize <= bytesMax
             else {
                 direct.append(partition)
@@ -156,6 +156,7 @@ final class GroupCommit {
         for (partition, log, commit) in group {
             log.journaledCommitCompleted(commit)
             if partition.log === log { partition.acknowledged(upTo: log.durableOffset) }
+            partition.acknowledgeUnsyncedRecords()
         }
     }
 
@@ -198,6 +199,7 @@ extension Partition: FlushableReplica {
     package func flushCompleted(_ ticket: FlushRequest, of log: PartitionLog) {
         let logStart = log.durableLogStartOffset
         log.flushCompleted(ticket)
+        defer { acknowledgeUnsyncedRecords() }
         // The replica may have moved to another directory in the meantime. All its records are already durable there.
         guard self.log === log else { return }
         // Use the log's durable offset rather than the flush request's, because the log may have been truncated since.

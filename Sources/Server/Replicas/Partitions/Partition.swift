@@ -250,10 +250,10 @@ package final class Partition {
         }
     }
 
-    /// The offset up to which this replica may acknowledge records: the end of the synced data if `flush.before.ack` is
-    /// set, and the log end offset otherwise.
+    /// The offset up to which this replica may acknowledge records: the end of the synced data if the records need a
+    /// sync, and the log end offset otherwise.
     var acknowledgeableEnd: Offset {
-        settings.flushBeforeAck ? log.durableEndOffset : log.logEndOffset
+        needsSyncBeforeAck ? log.durableEndOffset : log.logEndOffset
     }
 
     /// Applies a topic configuration change. Changes that weaken a guarantee, such as a lower `min.insync.replicas`,
@@ -299,6 +299,8 @@ package final class Partition {
         }
         if settings.flushBeforeAck {
             replicaManager.groupCommit.add(self)
+        } else if needsSyncBeforeAck {
+            syncTransactionMarker()
         } else {
             acknowledged(upTo: log.logEndOffset)
             syncByPolicy()

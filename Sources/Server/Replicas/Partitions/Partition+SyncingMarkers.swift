@@ -1,0 +1,31 @@
+internal import LogStorage
+internal import Model
+internal import ServerCore
+
+/// The rule that a transaction marker is as durable as the transaction coordinator's log, even in a topic with
+/// `flush.before.ack=false` (decision 0494).
+///
+/// The coordinator sends no marker again once it has recorded that the transaction is complete. If a power failure then
+/// removed the marker, the transaction would stay open in the partition. It would block `read_committed` consumers, and
+/// the producer's next commit marker would commit its aborted records.
+extension Partition {
+    /// True if this replica must sync its log before it acknowledges further records.
+    var needsSyncBeforeAck: Bool {
+        settings.flushBeforeAck
+            || log.hasUnsyncedTransactionMarker
+                && replicaManager.topicSettings.settings(of: InternalTopics.transactions)
+                    .flushBeforeAck
+    }
+
+    /// Starts a commit for an unsynced transaction marker, unless a commit is in flight. The records after the marker
+    /// need no second commit, so `acknowledgeUnsyncedRecords` decides on the next commit when this commit has ended.
+    func syncTransactionMarker() {
+        if syncState == .idle { replicaManager.groupCommit.add(self) }
+    }
+
+    /// Acknowledges the records that were appended during a sync, if the topic does not require their sync. Starts the
+    /// next commit instead if these records include a transaction marker.
+    func acknowledgeUnsyncedRecords() {
+        if !settings.flushBeforeAck, role != .idle { syncIfNeeded() }
+    }
+}

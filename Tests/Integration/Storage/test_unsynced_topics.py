@@ -1,0 +1,120 @@
+"""All nodes lose power while a topic with flush.before.ack=false has records that are only in the page cache."""
+
+import ctypes
+import os
+import subprocess
+import unittest
+
+from confluent_kafka import Producer
+
+from support.clients.raw_client import until
+from support.cluster import Cluster
+from support.cluster_state import read_partition
+from support.storage.log_directories import FailingDisk
+from support.storage.set_aside import read, write
+from support.storage.small_disk import SKIP_REASON
+
+PAGE = 4096
+# The flags of sync_file_range(2) that write a range of a file and wait for the result.
+WRITE_AND_WAIT = 7
+
+
+@unittest.skipIf(SKIP_REASON, SKIP_REASON)
+class UnsyncedTopics(unittest.TestCase):
+    def begin(self, nodes):
+        # A checkpoint would sync the topic's segments.
+        self.cluster = Cluster(
+            nodes,
+            replica_high_watermark_checkpoint_interval_ms=100,
+            log_flush_offset_checkpoint_interval_ms=3_600_000,
+            transaction_state_log_num_partitions=1,
+        )
+        self.addCleanup(self.cluster.stop)
+        self.disks = []
+        for node in self.cluster.nodes.values():
+            self.disks.append(FailingDisk(node.properties["log.dirs"], mebibytes=128, block_size=PAGE))
+            self.addCleanup(self.disks[-1].unmount)
+        self.cluster.start()
+        self.cluster.create_topic("orders", flush_before_ack="false")
+        self.client = {"bootstrap.servers": self.cluster.bootstrap, "log_level": 0}
+
+    def write_back_everything(self):
+        for disk in self.disks:
+            subprocess.run(["sync", "-f", disk.directory], check=True)
+
+    def write_back_last_pages(self, disk):
+        """Writes only the last two pages of the segment to the disk, as the kernel may do."""
+        with open(f"{disk.directory}/orders-0/{0:020}.log", "rb") as segment:
+            start = (os.fstat(segment.fileno()).st_size // PAGE - 1) * PAGE
+            result = ctypes.CDLL(None).sync_file_range(
+                segment.fileno(), ctypes.c_int64(start), ctypes.c_int64(0), WRITE_AND_WAIT
+            )
+            self.assertEqual(result, 0)
+        # The sync of a new file commits the file system's journal, which has the segment's new size.
+        with open(f"{disk.directory}/commit", "wb") as file:
+            os.fsync(file.fileno())
+
+    def lose_power(self):
+        for node in self.cluster.nodes.values():
+            node.pause()
+        for disk in self.disks:
+            disk.fail()
+        for node in self.cluster.nodes.values():
+            node.kill()
+        for disk in self.disks:
+            disk.repair()
+
+    def has_checkpointed_high_watermark(self, disk, offset):
+        with open(f"{disk.directory}/replication-offset-checkpoint") as file:
+            return f"orders 0 {offset}" in file.read()
+
+    def assert_truncates_at_hole(self, nodes):
+        self.begin(nodes)
+        write(self.cluster.bootstrap, "orders", range(5), size=2000)
+        self.write_back_everything()
+        write(self.cluster.bootstrap, "orders", range(5, 25), size=2000)
+        for disk in self.disks:
+            until(lambda disk=disk: self.has_checkpointed_high_watermark(disk, 25), "the checkpoint is written")
+            self.write_back_last_pages(disk)
+        self.lose_power()
+        for disk in self.disks:
+            with open(f"{disk.directory}/orders-0/{0:020}.log", "rb") as segment:
+                self.assertTrue(bytes(PAGE) in segment.read(), "the power loss must leave a hole")
+        self.cluster.start(90)
+        write(self.cluster.bootstrap, "orders", [100])
+        self.assertEqual(read(self.cluster.bootstrap, "orders"), [0, 1, 2, 3, 4, 100])
+        for node in self.cluster.nodes.values():
+            self.assertNotRegex(node.tail(1_000_000), r"logCorrupt|corruptBatch")
+
+    def test_a_single_replica_ends_its_log_at_a_hole_and_serves_again(self):
+        self.assert_truncates_at_hole(nodes=1)
+
+    def test_three_replicas_end_their_logs_at_a_hole_and_serve_again(self):
+        self.assert_truncates_at_hole(nodes=3)
+
+    def begin_transaction(self, transactional_id, value):
+        producer = Producer({**self.client, "transactional.id": transactional_id})
+        producer.init_transactions(90)
+        producer.begin_transaction()
+        producer.produce("orders", value, partition=0)
+        self.assertEqual(producer.flush(90), 0)
+        return producer
+
+    def committed_values(self):
+        return [message.value() for message in read_partition(self.client, "orders", 0)]
+
+    def test_completed_transactions_keep_their_outcomes_after_a_power_loss(self):
+        self.begin(nodes=3)
+        aborting = self.begin_transaction("aborting", b"aborted")
+        committing = self.begin_transaction("committing", b"committed")
+        self.write_back_everything()
+        aborting.abort_transaction(90)
+        committing.commit_transaction(90)
+        # InitProducerId succeeds only after the coordinator has recorded that the previous transaction is complete.
+        for transactional_id in ("aborting", "committing"):
+            Producer({**self.client, "transactional.id": transactional_id}).init_transactions(90)
+        self.lose_power()
+        self.cluster.start(90)
+        self.begin_transaction("aborting", b"next").commit_transaction(90)
+        until(lambda: b"next" in self.committed_values(), "read_committed consumers receive the next transaction")
+        self.assertEqual(self.committed_values(), [b"committed", b"next"])
