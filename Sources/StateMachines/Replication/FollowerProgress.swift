@@ -15,6 +15,8 @@ struct FollowerProgress: Equatable, Sendable {
     var logStart = Offset.none
     /// The progress of a follower that copies the whole log from its start, or nil if no such copy is in progress.
     var copy: LogCopy?
+    /// The progress of a follower that builds a `LogReplacement`, or nil if the follower is not reading for one.
+    var replacement: LogCopy?
     var timer = AcknowledgementTimer()
 
     /// Creates the progress of a follower. The follower initially counts as caught up, so that it has the full maximum

@@ -46,7 +46,7 @@ public struct FollowerReplica: Sendable {
     }
 
     /// Records that fetched batches have arrived. Returns true if they belong to an uninterrupted copy of the whole
-    /// log. Only such a copy may include a range from which compaction has removed records (decision 0350).
+    /// log. Any other batches from which compaction has removed records require a `LogRebuild` (decision 0350).
     ///
     /// - Parameter deleteRetention: The topic's `delete.retention.ms`.
     public mutating func continueCopy(isLogEmpty: Bool, deleteRetention: Duration, now: Instant)

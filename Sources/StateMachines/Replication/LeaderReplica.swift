@@ -157,6 +157,14 @@ public struct LeaderReplica: Sendable {
         }
     }
 
+    /// Records that a follower reads from `offset` for a `LogReplacement` whose leader section ends at `end`.
+    public mutating func replacementRead(
+        by follower: BrokerID, from offset: Offset, upTo end: Offset, now: Instant
+    ) {
+        guard let index = followers.firstIndex(where: { $0.id == follower }) else { return }
+        followers[index].replacement = offset < end ? LogCopy(from: offset, now: now) : nil
+    }
+
     /// Proposes adding a follower to the ISR once it has reached both the high watermark and the start of this leader
     /// epoch. It then has every record that is or may be committed (KIP-497, KIP-903).
     private func maybeExpandISR(for follower: FollowerProgress) -> ISRChange? {
@@ -378,6 +386,7 @@ public struct LeaderReplica: Sendable {
     public func isAwaitingCopy(deleteRetention: Duration, now: Instant) -> Bool {
         followers.contains {
             $0.copy?.isAwaited(deleteRetention: deleteRetention, now: now) == true
+                || $0.replacement?.isAwaited(deleteRetention: .zero, now: now) == true
         }
     }
 

@@ -5,7 +5,8 @@ internal import Model
 /// A follower that fetches a range from which compaction has removed records cannot know whether those records were
 /// tombstones or transaction markers. The follower's older records may therefore be deleted or aborted without its
 /// knowledge. Such a range is safe only as part of a copy that began with an empty log, because the leader retains
-/// its tombstones and markers while that copy advances. The leader and the follower each track the copy.
+/// its tombstones and markers while that copy advances. The empty log is either the follower's own log or a
+/// `LogReplacement`. The leader and the follower each track the copy.
 struct LogCopy: Equatable, Sendable {
     /// The shortest time for which a leader waits for a copy that does not advance.
     private static let pauseMin = Duration.seconds(600)

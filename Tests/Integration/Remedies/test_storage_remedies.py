@@ -15,6 +15,7 @@ from support.cluster import BINARY, PORT_BASE, Cluster, Node, run
 from support.explain_scenarios import SMALL
 from support.quorum import Quorum
 from support.remedies import RECORDS, TIMEOUT, RemedyCase, ends, poll, preloaded
+from support.storage import rebuilds
 from support.storage.corruption import flip
 from support.storage.log_directories import FailingDisk
 from support.storage.missing_segments import segments
@@ -253,3 +254,41 @@ class SmallDisks(RemedyCase):
         self.follow("add a broker or a disk", by=add_broker)
         self.assertEqual(self.tool("get-offsets", "--topic", "large").stdout.count(":20000\n"), 8)
         self.keeps_cluster = False
+
+
+@unittest.skipIf(SKIP_REASON, SKIP_REASON)
+class SmallFollowerDisk(RemedyCase):
+    """Three nodes, of which node 2 has a small file system."""
+
+    @classmethod
+    def make_cluster(cls):
+        cluster = Cluster(3, **{**SMALL, **rebuilds.SETTINGS}, log_journal_bytes=0)
+        follower = cluster.nodes[2]
+        follower.write_config(metadata_log_dir=os.path.join(follower.directory, "metadata"))
+        cls.disk = FailingDisk(follower.properties["log.dirs"])
+        return cluster
+
+    @classmethod
+    def stop_cluster(cls):
+        if cls.cluster:
+            for node in cls.cluster.nodes.values():
+                node.kill()
+            cls.disk.unmount()
+        super().stop_cluster()
+
+    @ends("outdated-replica")
+    def test_a_follower_without_space_for_a_copy_joins_the_isr_and_is_rebuilt_when_space_is_freed(self):
+        topic = rebuilds.CompactedTopic(self.cluster)
+        topic.stop_follower()
+        topic.delete_and_compact()
+        self.disk.fill(leave=5 * MIB)
+        topic.start_follower()
+        topic.wait_for(leader=1, isr={1, 2})
+        topic.write({b"later": b"value"})
+        self.assertEqual(topic.directories(), ["table-0"])
+        finding = self.follow("free twice the log's size", by=self.disk.free_space)["outdated-replica"]
+        self.assertIn("table-0 (the log directory has no space", str(finding))
+        topic.wait_for_event("replicaRebuilt")
+        topic.elect_follower()
+        self.assertEqual(topic.keys(), {*rebuilds.KEYS, b"later"})
+        self.start(1)

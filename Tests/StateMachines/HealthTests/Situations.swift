@@ -57,6 +57,13 @@ extension Situation {
                 $0.nodes[id] = .observed(node)
             }
         },
+        Situation("a replica that cannot be rebuilt", "warning outdated-replica") {
+            guard case .observed(var node)? = $0.nodes[BrokerID(1)] else { return }
+            node.outdatedReplicas = [
+                OutdatedReplica(partition: TopicPartition("orders", 0), obstacle: "no space")
+            ]
+            $0.nodes[BrokerID(1)] = NodeResponse(observations: node.json, of: node.id)
+        },
         Situation("a duplicate", "error duplicate-broker-id") {
             $0.brokers[1].duplicateAddress = "x"
         },

@@ -41,6 +41,18 @@ struct LogCopyTests {
         #expect(it.isAwaitingCopy(deleteRetention: .seconds(3_600), now: at(3_000)))
     }
 
+    @Test func `a leader retains tombstones until a replacement has been read to its end`() {
+        var it = leader(state(isr: [1, 2, 3]), end: 100, highWatermark: 100)
+        it.replacementRead(by: 3, from: 0, upTo: 100, now: at(1))
+        // The follower's own log has caught up, which does not end the replacement.
+        _ = it.followerFetched(3, brokerEpoch: 10, from: 100, isEligible: true, now: at(2))
+        it.trackCopy(of: 3, isLogEmpty: false, now: at(2))
+        #expect(it.isAwaitingCopy(deleteRetention: .zero, now: at(600)))
+        #expect(!it.isAwaitingCopy(deleteRetention: .hours(24), now: at(602)))
+        it.replacementRead(by: 3, from: 100, upTo: 100, now: at(3))
+        #expect(!it.isAwaitingCopy(deleteRetention: .zero, now: at(3)))
+    }
+
     @Test func `a follower accepts a compacted range only during an uninterrupted copy`() {
         var it = FollowerReplica(state: state(), logEnd: 0, acknowledgedEnd: 0, highWatermark: 0)
         let steps: [(isLogEmpty: Bool, second: Int64, isComplete: Bool, isAccepted: Bool)] = [

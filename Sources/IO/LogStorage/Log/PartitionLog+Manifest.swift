@@ -154,6 +154,18 @@ extension PartitionLog {
     /// gap lies either directly before that batch or inside that batch.
     public var copiedGapEnd: Offset { local.manifest.head.gapEnd }
 
+    /// True if the log may lack tombstones or transaction markers that the leader's compaction had already removed
+    /// (decision 0350). Emptying the log clears the value.
+    public var needsRebuild: Bool { local.manifest.head.needsRebuild }
+
+    /// Durably sets `needsRebuild`. Blocks briefly on disk I/O.
+    public func setNeedsRebuild(_ needsRebuild: Bool) throws(LogError) {
+        guard self.needsRebuild != needsRebuild else { return }
+        local.manifest.edit { $0.needsRebuild = needsRebuild }
+        // If the write has to wait, the manifest write that permits the offset gap includes this value.
+        if isOnDisk { try local.storeManifestIfPossible(by: .now) }
+    }
+
     /// True if the log has an offset gap, or has batches that this broker has not verified.
     public var mayHaveOffsetGaps: Bool { segments.contains(where: \.mayHaveGaps) }
 

@@ -94,6 +94,7 @@ extension PartitionLog {
         (logStartOffset, remoteStartOffset) = (offset, remoteStart)
         local.manifest.edit { head in
             (head.startOffset, head.gapEnd, head.unlistedEnd) = (earliestOffset, .zero, .zero)
+            head.needsRebuild = false
             if isLowered { head.isRecoveryPointStale = true }
         }
         (flushState.logStartChanges, flushState.lastMarkerEnd) = ([], .zero)

@@ -140,6 +140,8 @@ enum FetchHandler {
             } else if let id = topic?.id {
                 let key = PartitionKey(id, target.key.partition)
                 target.isFollowerDiskFull = isFollowerDiskFull
+                // A client must not be able to delay the removal of tombstones.
+                if !isByNode { target.logCopy = nil }
                 found.append(ResolvedFetchPartition(index: index, key: key, target: target))
             } else {
                 results[index] = .failure(reference.errorIfUnknown)

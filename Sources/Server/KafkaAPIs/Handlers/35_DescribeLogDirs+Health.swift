@@ -68,6 +68,7 @@ package struct ShardObservations: Sendable {
     let logBytes: Int64
     let tieredPartitions: [TieredPartitionStatus]
     let mirrors: [MirrorObservation]
+    let outdatedReplicas: [OutdatedReplica]
     /// The current values of the configs in `BrokerObservation.replicaSettingNames`, including dynamic overrides.
     let replicaSettings: [String: Int]
 
@@ -80,6 +81,11 @@ package struct ShardObservations: Sendable {
         let statuses = mayBeTiered ? DescribeLogDirsHandler.remoteLogs(of: [], in: shard) : []
         tieredPartitions = statuses.compactMap { TieredPartitionStatus($0) }
         mirrors = shard.mirrorManager.observations
+        outdatedReplicas = partitions.compactMap { partition in
+            partition.rebuildObstacle.map {
+                OutdatedReplica(partition: partition.name, obstacle: $0)
+            }
+        }
         let settings = shard.context.brokerSettings
         replicaSettings = Dictionary(
             uniqueKeysWithValues: BrokerObservation.replicaSettingNames.map {
@@ -117,6 +123,7 @@ extension NodeObservations {
         logBytes = shards.reduce(0) { $0 + $1.logBytes }
         tieredPartitions = shards.flatMap(\.tieredPartitions).sorted { $0.partition < $1.partition }
         mirrors = shards.flatMap(\.mirrors)
+        outdatedReplicas = shards.flatMap(\.outdatedReplicas).sorted { $0.partition < $1.partition }
         failingRequests = node.health.withRequestFailures { $0.failingRequests(at: loop.now) }
         failingServices = node.health.withRequestFailures { $0.failingServices(at: loop.now) }
         let settings = node.configuration.settings

@@ -135,7 +135,7 @@ extension ReplicaManager {
                 ReplicaSize(
                     name: partition.name, path: partition.directory.path, size: partition.log.size,
                     lag: lag))
-            guard let future = partition.future, future.resync == nil else { continue }
+            guard let future = partition.future, future.isMove else { continue }
             sizes.append(
                 ReplicaSize(
                     name: partition.name, path: future.directory.path, size: future.log.size,

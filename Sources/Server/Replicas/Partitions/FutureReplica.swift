@@ -20,12 +20,33 @@ internal import Telemetry
 /// The partition blocks appends between the last chunk and the swap. Producers wait, and fetchers retry. If the target
 /// directory fills up, the copy is deleted so that it does not block other writes to that directory.
 ///
-/// If the current log has a corrupt range that cannot be repaired in place, the first section of the copy is fetched
-/// from the leader (`ReplicaResync`).
+/// A resync and a rebuild also use a future replica. They fetch the first section of the copy from the leader.
 package final class FutureReplica {
     /// The chunk size in bytes. The swap starts only when the copy lags by at most this much.
     static let chunkBytesMax = 1 << 20
     static let retryBackoff = Duration.seconds(1)
+
+    enum Purpose {
+        /// A move between log directories, which copies only the local log.
+        case move
+        /// The repair of a corrupt range that cannot be repaired in place.
+        case resync(ReplicaResync)
+        /// The replacement of a log that has missed a compaction.
+        case rebuild(ReplicaRebuilder)
+
+        var rebuilder: ReplicaRebuilder? {
+            if case .rebuild(let rebuilder) = self { rebuilder } else { nil }
+        }
+
+        /// The offset from which the copy takes its records from the local log.
+        var leaderSectionEnd: Offset {
+            switch self {
+            case .move: .zero
+            case .resync(let resync): resync.end
+            case .rebuild(let rebuilder): rebuilder.leaderSectionEnd
+            }
+        }
+    }
 
     private enum State {
         case copying
@@ -38,8 +59,7 @@ package final class FutureReplica {
     private unowned let partition: Partition
     private let loop: any EventLoop
     private var state = State.copying
-    /// The section of the log to refetch from the leader, or nil for an ordinary move between log directories.
-    package let resync: ReplicaResync?
+    let purpose: Purpose
     private var hasFetchedLeaderRange = false
     /// True while the future log waits for corrupt source data to be repaired.
     private var waitsForRepair = false
@@ -48,9 +68,9 @@ package final class FutureReplica {
 
     init(
         _ log: PartitionLog, in directory: LogDirectoryHandle, of partition: Partition,
-        _ resync: ReplicaResync? = nil
+        for purpose: Purpose
     ) {
-        self.resync = resync
+        self.purpose = purpose
         self.log = log
         self.directory = directory
         self.partition = partition
@@ -60,18 +80,23 @@ package final class FutureReplica {
     /// The number of offsets by which the future log lags behind the current log.
     package var lag: Int64 { max(0, partition.log.logEndOffset - log.logEndOffset) }
 
+    package var isMove: Bool { if case .move = purpose { true } else { false } }
+    var resync: ReplicaResync? { if case .resync(let resync) = purpose { resync } else { nil } }
+
     func start() { step() }
 
     /// Stops copying to the future log. The results of operations in flight are ignored.
     func stop() {
         state = .stopped
         resync?.reader.close()
+        purpose.rebuilder?.attemptEnded()
     }
 
     /// Handles a truncation of the source log, or its restart at another offset.
     func sourceChanged() {
         // The local records that were to follow the section fetched from the leader may have been truncated.
         guard resync == nil else { return abandonResync() }
+        guard isMove else { return partition.endMove() }
         generation += 1
         guard state == .copying else { return }
         let source = partition.log
@@ -102,6 +127,7 @@ package final class FutureReplica {
                 }
             }
             if let resync, !hasFetchedLeaderRange { return fetch(resync) }
+            if purpose.rebuilder?.continueLeaderSection(of: self) == true { return }
             guard next < source.logEndOffset else { return try syncBeforeSwap() }
             guard let slice = withSourceLog(readChunk) else { return }
             guard !slice.isEmpty else { return scheduleStep(after: Self.retryBackoff) }
@@ -110,7 +136,7 @@ package final class FutureReplica {
     }
 
     /// The next offset to copy from the source log.
-    private var next: Offset { max(log.logEndOffset, resync?.end ?? .zero) }
+    private var next: Offset { max(log.logEndOffset, purpose.leaderSectionEnd) }
 
     private func readChunk() throws(LogError) -> LogSlice {
         try partition.log.read(
@@ -160,7 +186,7 @@ package final class FutureReplica {
         }
     }
 
-    private func scheduleStep(after delay: Duration) {
+    func scheduleStep(after delay: Duration) {
         guard delay > .zero else {
             let me = LoopBound(self, on: loop)
             return me.post { $0.step() }
@@ -181,9 +207,8 @@ package final class FutureReplica {
             guard let self, self.state == .copying, !self.partition.isOffline else { return }
             switch result {
             case .success(let bytes):
-                self.withTargetLog { () throws(LogError) in
-                    try self.appendFromLeader(bytes, below: resync.end)
-                }
+                let end = self.appendFromLeader(bytes, below: resync.end)
+                self.hasFetchedLeaderRange = end == resync.end
             case .failure(let rejection) where rejection.isRetriable:
                 self.scheduleStep(after: Self.retryBackoff)
             case .failure: self.partition.endResync()
@@ -197,20 +222,27 @@ package final class FutureReplica {
         partition.retryUnrepairedRanges()
     }
 
-    private func appendFromLeader(_ bytes: SharedBytes, below end: Offset) throws(LogError) {
-        var batches = RecordBatchSequence(bytes)
-        var size = 0
-        do throws(RecordBatchError) {
-            while !hasFetchedLeaderRange, let batch = try batches.next() {
-                if batch.baseOffset < end { size = batches.position }
-                hasFetchedLeaderRange = batch.nextOffset >= end
+    /// Appends the leader's batches that begin below `end`, and schedules the next step. Returns the offset, at most
+    /// `end`, below which the future log now has all of the leader's batches. Returns nil if it has made no progress.
+    func appendFromLeader(_ bytes: SharedBytes, below end: Offset) -> Offset? {
+        var copiedEnd: Offset?
+        withTargetLog { () throws(LogError) in
+            var batches = RecordBatchSequence(bytes)
+            var (size, reached) = (0, Offset?.none)
+            do throws(RecordBatchError) {
+                while reached != end, let batch = try batches.next() {
+                    if batch.baseOffset < end { size = batches.position }
+                    reached = min(batch.nextOffset, end)
+                }
+            } catch {
+                throw .corruptBatch(error)
             }
-        } catch {
-            throw .corruptBatch(error)
+            _ = try log.append(replicated: bytes[0..<size], now: loop.wallTime)
+            guard reached != nil else { return scheduleStep(after: Self.retryBackoff) }
+            copiedEnd = reached
+            throttle(size, copiedAt: loop.now)
         }
-        _ = try log.append(replicated: bytes[0..<size], now: loop.wallTime)
-        guard size > 0 else { return scheduleStep(after: Self.retryBackoff) }
-        throttle(size, copiedAt: loop.now)
+        return copiedEnd
     }
 
     // MARK: Swapping the logs
@@ -251,9 +283,7 @@ package final class FutureReplica {
             // Records can be deleted until the moment of the swap, and they must stay deleted after a power loss.
             guard try !log.inheritStartOffset(of: source) else { return try syncBeforeSwap() }
             let left = withSourceLog { () throws(LogError) in
-                try partition.writeMoveMarker(to: directory)
-                let id = UUID.random { partition.context.node.world.entropy.next() }
-                return try source.renameForReplacement(id)
+                try partition.renameForSwap(with: self)
             }
             guard let left else { return }
             return try partition.swapLog(for: self, leaving: left)
@@ -272,10 +302,14 @@ package final class FutureReplica {
             _ = try log.append(replicated: bytes, now: loop.wallTime)
         }
         // The section fetched from the leader may end before the local log end offset if no local records follow it.
-        guard log.logEndOffset == source.logEndOffset else { return partition.endResync() }
+        guard log.logEndOffset == source.logEndOffset else {
+            purpose.rebuilder?.fail(.failure("the leader's batches end before the local log"))
+            return partition.endResync()
+        }
         if source.isOnDisk { try log.createFiles() }
         try log.inheritRemoteSegments(of: source)
         try log.inheritLoss(of: source)
+        try log.setNeedsRebuild(source.needsRebuild && purpose.rebuilder == nil)
         try syncBeforeSwap()
     }
 
@@ -305,6 +339,10 @@ package final class FutureReplica {
     /// Retries the copy later, after corrupt data was read from the source log. Corruption does not take a directory
     /// offline. The scrubber repairs the data from another replica.
     private func waitForRepair(_ error: LogError) {
+        // The next attempt of a rebuild takes the corrupt records from the leader.
+        guard purpose.rebuilder == nil else {
+            return partition.reportFailure(of: purpose, in: directory, error)
+        }
         if !waitsForRepair {
             partition.context.node.log.warn(
                 "replicaMoveAwaitsRepair",
@@ -316,9 +354,7 @@ package final class FutureReplica {
     }
 
     private func handleTargetFull() {
-        partition.context.node.log.error(
-            "replicaMoveFailed",
-            ["partition": partition.name, "to": directory.path, "cause": directory.noSpace])
+        partition.reportFailure(of: purpose, in: directory, directory.noSpace)
         partition.endMove()
     }
 
@@ -335,18 +371,21 @@ package final class FutureReplica {
                 directory.markFull()
                 return handleTargetFull()
             }
-            partition.context.node.log.error(
-                "replicaMoveFailed",
-                ["partition": partition.name, "to": directory.path, "cause": error])
+            // The future log of a rebuild shares its directory with the current log, which must stay online.
+            if purpose.rebuilder == nil || !error.isResourceShortage {
+                // Fail the directory first, so that the future log is kept. After a failed swap, the future log may be
+                // the only log that the next startup finds.
+                partition.replicaManager.failDirectory(directory, error, partition.name)
+            }
+            partition.reportFailure(of: purpose, in: directory, error)
             stop()
-            partition.replicaManager.failDirectory(directory, error, partition.name)
         }
     }
 }
 
 /// The part of a log that a replica fetches again from the leader, because corruption in compacted segments cannot be
 /// repaired in place.
-package struct ReplicaResync {
+struct ReplicaResync {
     let leader: BrokerID
     let epoch: LeaderEpoch
     /// The high watermark when the resync began. No replica has compacted records above it.

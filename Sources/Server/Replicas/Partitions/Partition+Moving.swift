@@ -7,7 +7,7 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Moves a replica between the log directories of this broker.
+/// Replaces a replica's log with a future log: for a move between log directories, a resync or a rebuild.
 extension Partition {
     /// Blocks appends until `unblockAppends` is called.
     func blockAppends() {
@@ -24,18 +24,15 @@ extension Partition {
     /// Starts moving the replica to `target`, or resumes from the log that was `copied` before a restart. Cancels a
     /// move to any other directory. If `target` is the current directory, the call only cancels.
     package func move(to target: LogDirectoryHandle, resuming copied: PartitionLog? = nil) {
+        if let copied, target === directory {
+            // A crash has interrupted the swap of a resync or a rebuild, which starts again if the log still needs it.
+            return replicaManager.placement.remove(copied, of: self, in: target, after: .zero)
+        }
         if let future, future.directory === target { return }
         let wasResyncing = future?.resync != nil
         endMove()
-        defer { if wasResyncing { retryUnrepairedRanges() } }
-        guard target !== directory else {
-            // This copy belonged to a resync from the leader. A new resync starts if the log is still corrupt.
-            if let copied {
-                replicaManager.placement.remove(copied, of: self, in: target, after: .zero)
-            }
-            return
-        }
-        copy(into: target, resuming: copied)
+        if target !== directory { copy(into: target, resuming: copied, for: .move) }
+        if wasResyncing { retryUnrepairedRanges() }
     }
 
     /// Rebuilds the log, fetching the section that may have been compacted from the leader. Fetching only the corrupt
@@ -54,17 +51,21 @@ extension Partition {
         }) {
             return refetch(from: damaged.offsets.lowerBound)
         }
-        guard hasSpaceForCopy(in: target) else { return false }
+        guard hasFreeBytes(2 * log.size, in: target) else { return false }
         endMove()
+        let resync = ReplicaResync(
+            leader: leader, epoch: assigned.leaderEpoch, end: highWatermark,
+            reader: ReplicaReader(self, replicaManager: replicaManager))
+        copyFromLeader(into: target, for: .resync(resync))
+        return future != nil
+    }
+
+    /// Starts a future log whose first section comes from the leader.
+    func copyFromLeader(into target: LogDirectoryHandle, for purpose: FutureReplica.Purpose) {
         // The cleaner checkpoint of this log must not be applied to the copy.
         log.resetCleanerOffset()
         context.controlPlane?.run { $0.requestCheckpoints() }
-        copy(
-            into: target,
-            resync: ReplicaResync(
-                leader: leader, epoch: assigned.leaderEpoch, end: highWatermark,
-                reader: ReplicaReader(self, replicaManager: replicaManager)))
-        return future != nil
+        copy(into: target, for: purpose)
     }
 
     /// Sets the records from `offset` on aside, and fetches them again. Returns false if this replica may be elected,
@@ -91,11 +92,11 @@ extension Partition {
         move(to: target)
     }
 
-    /// Returns true if `target` has at least twice the log's size in free space.
-    private func hasSpaceForCopy(in target: LogDirectoryHandle) -> Bool {
+    /// Returns true if `target` is not full and has at least `bytes` of free space.
+    func hasFreeBytes(_ bytes: Int64, in target: LogDirectoryHandle) -> Bool {
         do throws(FileError) {
             let free = try context.node.world.fileSystem.freeBytes(at: target.path)
-            return !target.isFull && log.size <= free / 2
+            return !target.isFull && bytes <= free
         } catch {
             context.node.log.warn(
                 "freeSpaceCheckFailed", ["directory": target.path, "cause": error])
@@ -105,7 +106,7 @@ extension Partition {
 
     private func copy(
         into target: LogDirectoryHandle, resuming copied: PartitionLog? = nil,
-        resync: ReplicaResync? = nil
+        for purpose: FutureReplica.Purpose
     ) {
         do throws(LogError) {
             try log.endCompaction()
@@ -113,20 +114,34 @@ extension Partition {
                 if let copied { try prepareFutureLogForReuse(copied) } else {
                     try emptyCopy(in: target)
                 }
-            let futureReplica = FutureReplica(copy, in: target, of: self, resync)
+            let futureReplica = FutureReplica(copy, in: target, of: self, for: purpose)
             future = futureReplica
             replicaManager.storage.addReplica(target)
-            context.node.log.info("replicaMoveStarted", ["partition": name, "to": target.path])
+            if purpose.rebuilder == nil {
+                context.node.log.info("replicaMoveStarted", ["partition": name, "to": target.path])
+            } else {
+                context.node.log.info("replicaRebuildStarted", ["partition": name])
+            }
             futureReplica.start()
         } catch {
-            context.node.log.error(
-                "replicaMoveFailed", ["partition": name, "to": target.path, "cause": error])
+            reportFailure(of: purpose, in: target, error)
             if error.isNoSpace {
                 target.markFull()
-            } else {
+            } else if purpose.rebuilder == nil || !error.isResourceShortage {
                 replicaManager.failDirectory(target, error, name)
             }
         }
+    }
+
+    /// Reports that a future log in `target` has failed. A rebuild also discards its future log, and retries later.
+    func reportFailure(
+        of purpose: FutureReplica.Purpose, in target: LogDirectoryHandle, _ error: LogError
+    ) {
+        if let rebuilder = purpose.rebuilder {
+            return rebuilder.fail(error.isNoSpace ? .noSpace : .failure(error.description))
+        }
+        context.node.log.error(
+            "replicaMoveFailed", ["partition": name, "to": target.path, "cause": error])
     }
 
     /// Prepares a future log left by a previous broker process for reuse. Empties it if it may no longer match the
@@ -156,18 +171,23 @@ extension Partition {
 
     private func emptyCopy(in target: LogDirectoryHandle) throws(LogError) -> PartitionLog {
         let id = UUID.random { context.node.world.entropy.next() }
+        // At startup, Apache Kafka replaces a log with a future log in the same log directory, even if the future log
+        // is incomplete. Such a copy therefore has the name of a deleted log until it is complete.
+        let path =
+            target === directory
+            ? "\(target.path)/\(LogDirectoryName.deleted(name, id))"
+            : target.path(ofFuture: name, id)
         let copy = try PartitionLog.open(
-            name, topicID: key.topicID, in: target.path(ofFuture: name, id),
-            configuration: settings.log, newID: LogIdentity(id), on: context.node.world.fileSystem,
-            now: context.loop.wallTime)
+            name, topicID: key.topicID, in: path, configuration: settings.log,
+            newID: LogIdentity(id), on: context.node.world.fileSystem, now: context.loop.wallTime)
         try copy.truncateFully(andStartAt: log.logStartOffset, now: context.loop.wallTime)
         // Create the directory now, because a restart resumes the move only if it finds that directory.
         if log.isOnDisk { try copy.createFiles() }
         return copy
     }
 
-    /// Cancels a move between log directories. The partial future log has no readers, so it is deleted immediately
-    /// unless its directory is offline.
+    /// Cancels a move between log directories, a resync or an attempt of a rebuild. The partial future log has no
+    /// readers, so it is deleted immediately unless its directory is offline.
     func endMove() {
         guard let ended = future else { return }
         future = nil
@@ -177,128 +197,5 @@ extension Partition {
         replicaManager.storage.removeReplica(ended.directory)
         guard !ended.directory.isOffline else { return }
         replicaManager.placement.remove(ended.log, of: self, in: ended.directory, after: .zero)
-    }
-
-    /// Writes a marker file recording that the log is moving to `target`. The marker stays until the controller has
-    /// recorded the new directory. Blocks on disk I/O.
-    func writeMoveMarker(to target: LogDirectoryHandle) throws(LogError) {
-        guard target !== directory, log.isOnDisk, context.image.metadataVersion.hasDirectories
-        else {
-            return
-        }
-        let mark = ReplicaMoveMarker(key, to: target.id, from: directory.path)
-        do throws(FileError) {
-            try mark.write(on: context.node.world.fileSystem)
-            replicaManager.placement.moveMarkers.append(mark)
-        } catch {
-            guard error.kind == .noSpace else { throw .file(error) }
-            // A full disk must not prevent a replica from moving off it.
-            context.node.log.warn("moveMarkerWriteFailed", ["partition": name, "cause": error])
-        }
-    }
-
-    /// Replaces the current log, which has already been renamed, with the complete and durable future log. Blocks
-    /// briefly on disk I/O. Restores the old log if the future log cannot be renamed or opened.
-    ///
-    /// The old log is renamed first. If the process crashes between the two renames, the next startup finds a future
-    /// log without a current log and promotes it.
-    ///
-    /// - Parameter path: The path of the renamed old log, or nil if it has no files.
-    func swapLog(for moved: FutureReplica, leaving path: String?) throws(LogError) {
-        let (old, oldDirectory, new) = (log, directory, moved.directory)
-        precondition(
-            moved.log.logEndOffset == old.logEndOffset, "the future log must have caught up")
-        let opened: PartitionLog
-        do throws(LogError) {
-            opened = try openInPlace(moved)
-        } catch {
-            rollBackSwap(from: path, instead: moved)
-            throw error
-        }
-        old.closeWithoutSync()
-        if let path {
-            oldDirectory.markCheckpointsStale(name)
-            replicaManager.placement.remove(path, of: self, in: oldDirectory)
-        }
-        future = nil
-        replicaManager.storage.removeReplica(oldDirectory)
-        install(opened, in: new)
-        replicaManager.corruptionListener?.logReplaced(key)
-        if new.hasStaleCheckpoints(name) { log.markRecoveryPointUnknown() }
-        context.controlPlane?.run { $0.requestCheckpoints() }
-        context.node.log.info(
-            "replicaMoved", ["partition": name, "from": oldDirectory.path, "to": new.path])
-    }
-
-    /// Renames the future log to the partition's directory name and reopens it there.
-    private func openInPlace(_ moved: FutureReplica) throws(LogError) -> PartitionLog {
-        let (fileSystem, new) = (context.node.world.fileSystem, moved.directory)
-        let target = new.path(of: name)
-        if moved.log.isOnDisk {
-            do throws(FileError) {
-                try fileSystem.rename(moved.log.directory, to: target)
-            } catch {
-                throw .file(error)
-            }
-            do throws(FileError) {
-                try fileSystem.syncDirectory(new.path)
-            } catch {
-                throw .file(error.asSyncFailure)
-            }
-        }
-        let end = log.logEndOffset
-        let opened = try PartitionLog.open(
-            name, topicID: key.topicID, in: target, configuration: settings.log,
-            history: LogCheckpointState(
-                recoveryPoint: end, logStartOffset: log.earliestOffset,
-                cleanedUpTo: log.cleanedUpTo),
-            on: fileSystem, now: context.loop.wallTime)
-        precondition(
-            opened.logEndOffset == end, "a synced log must reopen with the same end offset")
-        return opened
-    }
-
-    /// Rolls back a failed log swap. The future log is renamed back, because otherwise the next startup would find two
-    /// current logs.
-    private func rollBackSwap(from path: String?, instead moved: FutureReplica) {
-        let (fileSystem, target) = (context.node.world.fileSystem, moved.directory.path(of: name))
-        do throws(FileError) {
-            if moved.log.isOnDisk, !fileSystem.exists(moved.log.directory) {
-                try fileSystem.rename(target, to: moved.log.directory)
-            }
-        } catch {
-            context.node.log.error("futureLogRenameFailed", ["path": target, "cause": error])
-        }
-        guard let path else { return }
-        do throws(LogError) {
-            try log.undoRename(from: path)
-        } catch {
-            replicaManager.failDirectory(directory, error, name)
-        }
-    }
-
-    /// Switches the partition to `opened`, which contains the same records as the previous log.
-    private func install(_ opened: PartitionLog, in new: LogDirectoryHandle) {
-        let isFollowing = follower != nil
-        if isFollowing { replicaManager.followerListener?.followingEnded(self) }
-        if new !== directory { syncState = .idle }
-        replaceLog(opened, in: new)
-        isSwappingLog = false
-        do throws(LogError) {
-            if let leader { try log.beginEpoch(leader.leaderEpoch) }
-            try log.setHasOtherReplicas(assigned.replicas != [context.nodeID])
-            if new.journal != nil { try log.setJournalDirectory(new.id) }
-            // The checkpoint files of the new directory do not have the log start offset yet.
-            try log.persistLogStart(after: log.earliestOffset)
-            if log.logStartOffset > .zero { replicaManager.groupCommit.add(self) }
-        } catch {
-            storageFailed(error)
-        }
-        log.highWatermarkAdvanced(to: highWatermark)
-        if isFollowing { replicaManager.followerListener?.followingBegan(self) }
-        syncIfNeeded()
-        // A deletion may have been waiting for a sync of the previous log.
-        logStartBecameDurable()
-        replicaManager.placement.reportDirectory(of: self)
     }
 }

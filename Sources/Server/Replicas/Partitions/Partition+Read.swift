@@ -132,6 +132,9 @@ extension Partition {
         {
             return rejection
         }
+        if let copy = target.logCopy, let rejection = recordCopy(copy, from: target.fetchOffset) {
+            return rejection
+        }
         if mustRedirectAtEnd(reader), target.fetchOffset >= readableEnd(for: reader) {
             return .failure(.notLeaderOrFollower)
         }

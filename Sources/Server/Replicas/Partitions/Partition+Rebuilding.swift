@@ -1,7 +1,5 @@
 internal import Bytes
-internal import LogManager
 internal import LogStorage
-internal import Metadata
 internal import Model
 internal import Ports
 internal import Records
@@ -9,18 +7,84 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Rebuilds the log of a follower that has missed records which the leader's compaction has removed (decision 0350).
+/// Detects that a follower has missed records which the leader's compaction has removed (decision 0350).
 ///
-/// The follower decides before it appends the fetched batches. Its log is therefore always a valid prefix of the
-/// partition, and a restart needs no record of the decision.
+/// The follower durably marks its log, and then appends the fetched batches as a Kafka follower does. The log stays
+/// this replica's log until the `ReplicaRebuilder` has completed a replacement.
 extension Partition {
-    /// A former log of this replica, which stays in the set-aside store until the new copy has replaced it.
-    struct ReplacedLog {
-        let task: SetAsideCopyTask
-        let directory: LogDirectoryHandle
-        /// The offset that the new copy must reach.
-        let end: Offset
+    // MARK: The follower
+
+    /// Examines the records of a fetch response before the follower appends them.
+    func checkForMissedCompaction(in records: SharedBytes, leaderHighWatermark: Offset)
+        throws(LogError)
+    {
+        // In a topic that is not compacted, a gap may mean that the leader has lost records. A copy of the leader's log
+        // could then lack records that this replica still has.
+        guard settings.cleaning != nil, !isSwappingLog else { return }
+        if let end = try endOfMissedRecords(in: records, leaderHighWatermark: leaderHighWatermark) {
+            if !log.needsRebuild {
+                try log.setNeedsRebuild(true)
+                context.node.log.info(
+                    "replicaMissedCompaction",
+                    ["partition": name, "logEnd": log.logEndOffset.rawValue])
+            }
+            if rebuilder == nil { rebuilder = ReplicaRebuilder(self, isOutsideISR: false) }
+            rebuilder?.missedRecords(below: end)
+        }
+        rebuilder?.leaderResponded(highWatermark: leaderHighWatermark)
     }
+
+    /// Returns the end of the last batch in `records` before or in which a tombstone or a transaction marker may be
+    /// missing. Returns nil if there is no such batch.
+    private func endOfMissedRecords(in records: SharedBytes, leaderHighWatermark: Offset)
+        throws(LogError) -> Offset?
+    {
+        guard !records.isEmpty else { return nil }
+        let isCopying = follower?.continueCopy(
+            isLogEmpty: log.logStartOffset == log.logEndOffset, deleteRetention: deleteRetention,
+            now: context.loop.now)
+        guard isCopying == false else { return nil }
+        var sequence = RecordBatchSequence(records)
+        var batches: [(offsets: Range<Offset>, recordCount: Int)] = []
+        do throws(RecordBatchError) {
+            while let batch = try sequence.next() {
+                // The append rejects corrupt batches whose offsets do not ascend.
+                guard batch.baseOffset < batch.nextOffset,
+                    batch.baseOffset >= batches.last?.offsets.upperBound ?? log.logEndOffset
+                else { return nil }
+                batches.append((batch.baseOffset..<batch.nextOffset, Int(batch.recordCount)))
+            }
+        } catch {
+            throw .corruptBatch(error)
+        }
+        // The new batches of a mirrored topic have the gaps of the source's compaction, which all replicas share.
+        return LogRebuild.endOfLastGap(
+            in: batches, after: log.logEndOffset,
+            below: isMirrored ? leaderHighWatermark : Offset(.max))
+    }
+
+    /// Continues the rebuild of a marked log in a new leader epoch. Call this method before the first fetch.
+    func resumeRebuild() {
+        guard log.needsRebuild else { return }
+        rebuilder = ReplicaRebuilder(
+            self, isOutsideISR: !assigned.inSyncReplicas.contains(context.nodeID))
+    }
+
+    /// Ends the rebuild in this leader epoch, and discards an incomplete replacement.
+    func endRebuild() { rebuilder.take()?.stop() }
+
+    /// True if the log needs a rebuild, and the leader's log can replace it.
+    var isRebuildRequired: Bool {
+        log.needsRebuild && settings.cleaning != nil && assigned.replicas.count > 1
+    }
+
+    /// The reason why this replica is not rebuilding a log that needs a rebuild, or nil if there is no such reason.
+    package var rebuildObstacle: String? {
+        guard isRebuildRequired, !isOffline else { return nil }
+        return leader != nil ? "the replica is the leader" : rebuilder?.obstacle?.description
+    }
+
+    // MARK: The leader
 
     /// True if compaction must not remove tombstones and transaction markers, because a follower is copying this log.
     package var isAwaitingCopy: Bool {
@@ -29,76 +93,19 @@ extension Partition {
 
     private var deleteRetention: Duration { settings.cleaning?.deleteRetention ?? .zero }
 
-    /// Empties the log if `records` cannot be appended to it safely. The follower then fetches from the log's start.
-    ///
-    /// - Returns: True if the caller must discard `records`.
-    func rebuildIfOutdated(before records: SharedBytes, leaderStart: Offset, leaderEnd: Offset)
-        throws(LogError) -> Bool
-    {
-        // Remove the former logs, because the new copy needs their space and the leader still serves the records.
-        if !replacedLogs.isEmpty, directory.isFull, !records.isEmpty {
-            removeReplacedLogs(below: Offset(.max))
+    /// Records a follower's read for a replacement of its log. Returns an error result if this log must not replace
+    /// the follower's log at present, and otherwise nil.
+    func recordCopy(_ copy: LogCopyField, from offset: Offset) -> FetchPartitionResult? {
+        guard let isHighWatermarkCurrent = leader?.isHighWatermarkCurrent else {
+            return .failure(.notLeaderOrFollower)
         }
-        // An electable replica that has reached the high watermark cannot have missed a record that compaction has
-        // removed.
-        guard !records.isEmpty, log.logEndOffset < leaderEnd || !isElectable else { return false }
-        let isCopying = follower?.continueCopy(
-            isLogEmpty: log.logStartOffset == log.logEndOffset, deleteRetention: deleteRetention,
-            now: context.loop.now)
-        guard isCopying == false, try Self.lacksRecords(records, from: log.logEndOffset) else {
-            return false
-        }
-        guard !isSwappingLog, !isTruncationPending else { return true }
-        let start = max(leaderStart, log.earliestOffset)
-        var removal = Removal(reason: .logReset, impact: .possiblyCommitted, offset: nil)
-        // Only a compacted topic removes the former log after the rebuild. In another topic, the gap may mean that the
-        // leader has lost records, so the former log stays set aside.
-        if settings.cleaning != nil, !context.isDeletionHeld {
-            removal.replacementEnd = max(leaderEnd, log.logEndOffset)
-        }
-        try setAside(removal) { [self] destination throws(LogError) in
-            context.node.log.info(
-                "replicaRebuildStarted",
-                [
-                    "partition": name, "logEnd": log.logEndOffset.rawValue, "from": start.rawValue,
-                    "cause": "The leader has compacted records that this replica has not fetched.",
-                ])
-            try restartLog(at: start, movingSegmentsTo: destination)
-            replicaManager.followerListener?.followerOffsetsChanged(self)
-        }
-        return true
-    }
-
-    /// Removes the former logs whose new copy is complete at `end`. They are not kept, because they can contain records
-    /// that have since been deleted.
-    func removeReplacedLogs(below end: Offset) {
-        for replaced in replacedLogs where replaced.end <= end {
-            discard(replaced.task, in: replaced.directory)
-        }
-        replacedLogs.removeAll { $0.end <= end }
-    }
-
-    /// Returns true if an offset between `start` and the end of the batches in `records` has no record.
-    private static func lacksRecords(_ records: SharedBytes, from start: Offset) throws(LogError)
-        -> Bool
-    {
-        var batches = RecordBatchSequence(records)
-        var (expected, hasGap) = (start, false)
-        do throws(RecordBatchError) {
-            while let batch = try batches.next() {
-                let offsetCount = batch.nextOffset - batch.baseOffset
-                if batch.baseOffset > expected || Int64(batch.recordCount) < offsetCount {
-                    // A corrupt record count must not empty the log.
-                    try batch.checkCRC()
-                    hasGap = true
-                }
-                // The offsets of a corrupt batch can overlap with the next batch. The append rejects such batches.
-                if batch.baseOffset < expected, expected > start { return false }
-                expected = batch.nextOffset
-            }
-        } catch {
-            throw .corruptBatch(error)
-        }
-        return hasGap
+        // An unconfirmed gap may be a lost segment whose records the follower still has. After a compaction above the
+        // high watermark, the follower cannot know which later records have replaced the removed records.
+        guard log.health.unconfirmedGaps.isEmpty,
+            isHighWatermarkCurrent || !log.isCompacted(from: highWatermark)
+        else { return .failure(.offsetNotAvailable) }
+        leader?.replacementRead(
+            by: copy.follower, from: offset, upTo: copy.end, now: context.loop.now)
+        return nil
     }
 }

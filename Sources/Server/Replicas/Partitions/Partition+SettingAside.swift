@@ -21,9 +21,6 @@ extension Partition {
         let impact: SetAsideImpact?
         /// The first offset to remove, or nil if the whole log is removed.
         let offset: Offset?
-        /// The log end offset at which a rebuilt log has replaced the records, so that their set-aside entry is
-        /// removed. If the value is nil, the entry stays until it expires.
-        var replacementEnd: Offset?
 
         fileprivate func tail(of log: PartitionLog) throws(LogError) -> LogTail? {
             guard let offset else { return log.wholeLog }
@@ -92,9 +89,6 @@ extension Partition {
                     try removal.tail(of: log) == tail
                 {
                     try remove(task.destination)
-                    if let end = removal.replacementEnd {
-                        replacedLogs.append(ReplacedLog(task: task, directory: directory, end: end))
-                    }
                     context.node.log.recordsSetAside(task.entry)
                     context.node.setAside.requestScan()
                 } else {
@@ -135,8 +129,8 @@ extension Partition {
         resumeAfterSettingAside(after: Self.setAsideRetryBackoff)
     }
 
-    /// Removes an entry whose records have stayed in the log, or have been fetched again.
-    func discard(_ task: SetAsideCopyTask, in directory: LogDirectoryHandle) {
+    /// Removes an entry whose records have stayed in the log.
+    private func discard(_ task: SetAsideCopyTask, in directory: LogDirectoryHandle) {
         directory.background.perform { [node = context.node] in
             do throws(FileError) {
                 try task.store.remove(task.entry)

@@ -17,14 +17,14 @@ package final class Partition {
     package let name: TopicPartition
     package private(set) var log: PartitionLog
     package private(set) var directory: LogDirectoryHandle
-    /// The future replica, while the log is being copied to another log directory.
+    /// The future replica, while the log is being moved to another log directory, resynced or rebuilt.
     package var future: FutureReplica?
     /// True while appends are blocked because the future log is about to replace the current log.
     var isSwappingLog = false
     /// True while records are being set aside before a truncation.
     var isSettingAside = false
-    /// The former logs of this replica that a rebuild has not replaced yet.
-    var replacedLogs: [ReplacedLog] = []
+    /// The rebuild of the log, while this replica is a follower that has missed a compaction.
+    var rebuilder: ReplicaRebuilder?
     var truncationClassifier: TruncationClassifier
     package unowned let replicaManager: ReplicaManager
     package let context: ShardContext
@@ -86,7 +86,7 @@ package final class Partition {
         log.highWatermarkAdvanced(to: known)
     }
 
-    /// Replaces the log with another log that contains the same records.
+    /// Replaces the log with another log that has the same log end offset.
     func replaceLog(_ log: PartitionLog, in directory: LogDirectoryHandle) {
         self.log = log
         self.directory = directory
@@ -227,6 +227,7 @@ package final class Partition {
             FollowerReplica(
                 state: state, logEnd: log.logEndOffset, acknowledgedEnd: acknowledgeableEnd,
                 highWatermark: known))
+        resumeRebuild()
         syncIfNeeded()
         replicaManager.followerListener?.followingBegan(self)
         refetchFromGap()
@@ -235,6 +236,7 @@ package final class Partition {
     /// Ends the replica's role as leader or follower. Waiting produce requests fail with NOT_LEADER_OR_FOLLOWER, and
     /// waiting fetches are woken.
     private func stepDown() {
+        endRebuild()
         let (wasLeader, wasFollower) = (leader != nil, follower != nil)
         roleState = .idle(highWatermark: highWatermark)
         if wasLeader {
@@ -342,7 +344,6 @@ package final class Partition {
             }
         } else if follower != nil {
             follower?.acknowledged(upTo: min(end, log.logEndOffset))
-            if !replacedLogs.isEmpty { removeReplacedLogs(below: min(end, log.logEndOffset)) }
             replicaManager.followerListener?.followerAdvanced(self)
         }
     }
@@ -415,6 +416,9 @@ package final class Partition {
         failWaiters(.kafkaStorageError)
         fetchWatches.fireAll()
     }
+
+    /// Breaks the reference cycles of a future log when a simulated process ends.
+    package func processEnded() { (future, rebuilder) = (nil, nil) }
 
     /// Shuts the replica down because its topic was deleted or it was reassigned to another broker.
     func retire() {

@@ -21,6 +21,8 @@ package final class ReplicaManager {
     package let storage: BrokerStorage
     /// The number of searches by timestamp that are waiting for a background thread.
     var backgroundSearches = 0
+    /// The number of replacement logs that the `ReplicaRebuilder`s of this shard are building.
+    var rebuildAttempts = 0
     var appendWorkBudget = AppendWorkBudget()
     var followerMemory = FollowerMemoryCheck()
     /// The rejected batches of idempotent producers, which the leader uses to keep their retries in sequence order.

@@ -18,6 +18,8 @@ package final class ReplicaReader {
         package let cause: String
         /// True if a retry may succeed, for example because the leader was just elected or the broker is starting.
         package let isRetriable: Bool
+        /// The error code of the replica's response, if the response had an error.
+        private(set) var error: ErrorCode?
 
         init(_ cause: String, isRetriable: Bool = false) {
             self.cause = cause
@@ -30,6 +32,7 @@ package final class ReplicaReader {
                 .unknownTopicOrPartition, .replicaNotAvailable,
             ]
             self.init(error.name, isRetriable: retriable.contains(error))
+            self.error = error
         }
     }
 
@@ -38,6 +41,17 @@ package final class ReplicaReader {
         package let records: SharedBytes
         package let logStartOffset: Offset
         package let highWatermark: Offset
+        /// True if a comparison has found that the local log has diverged from the leader's log.
+        let hasDiverged: Bool
+    }
+
+    /// The purpose of a fetch, which determines the optional fields of the request.
+    package enum Purpose {
+        case records
+        /// The leader checks whether the local log, which ends with this leader epoch, has diverged (KIP-595).
+        case comparison(lastEpoch: LeaderEpoch)
+        /// The records are for a replacement of the local log.
+        case replacement(LogCopyField)
     }
 
     /// The maximum number of bytes per fetch.
@@ -77,7 +91,7 @@ package final class ReplicaReader {
     /// Like `read`, but also returns the offsets of the replica's log, and succeeds if the replica has no records at
     /// `offset`.
     package func fetch(
-        from offset: Offset, at replica: BrokerID,
+        from offset: Offset, at replica: BrokerID, for purpose: Purpose = .records,
         completion: @escaping (Result<Response, FetchFailure>) -> Void
     ) {
         guard let peer = connections.peer(of: replica) else {
@@ -85,7 +99,8 @@ package final class ReplicaReader {
                 .failure(FetchFailure("the replica's address is unknown", isRetriable: true)))
         }
         peer.send(
-            request(from: offset), versions: FetchRequest.followerVersions, timeout: Self.timeout
+            request(from: offset, for: purpose), versions: FetchRequest.followerVersions,
+            timeout: Self.timeout
         ) {
             [weak self] result in
             guard let self, !self.context.isClosed else { return }
@@ -100,7 +115,7 @@ package final class ReplicaReader {
     /// If this replica is a follower, the request omits the replica ID, because a follower fetch at an earlier offset
     /// would retract its acknowledgements. If it is the leader, the request includes the ID, because followers would
     /// otherwise reject it. The broker epoch identifies the sender as a node, which needs no Read ACL on the topic.
-    private func request(from offset: Offset) -> FetchRequest {
+    private func request(from offset: Offset, for purpose: Purpose) -> FetchRequest {
         var request = FetchRequest()
         request.replicaState.replicaEpoch = context.brokerEpoch.rawValue
         if partition.leader != nil { request.replicaState.replicaID = context.nodeID.rawValue }
@@ -112,6 +127,11 @@ package final class ReplicaReader {
         fetchPartition.currentLeaderEpoch = partition.assigned.leaderEpoch.rawValue
         fetchPartition.fetchOffset = offset.rawValue
         fetchPartition.partitionMaxBytes = Self.fetchSize
+        switch purpose {
+        case .records: break
+        case .comparison(let lastEpoch): fetchPartition.lastFetchedEpoch = lastEpoch.rawValue
+        case .replacement(let copy): fetchPartition.unknownTaggedFields = [copy.field]
+        }
         var topic = FetchRequest.FetchTopic()
         topic.topicID = partition.key.topicID.uuid
         topic.partitions = [fetchPartition]
@@ -135,7 +155,8 @@ package final class ReplicaReader {
                 Response(
                     records: partitionData.records ?? .empty,
                     logStartOffset: Offset(partitionData.logStartOffset),
-                    highWatermark: Offset(partitionData.highWatermark)))
+                    highWatermark: Offset(partitionData.highWatermark),
+                    hasDiverged: partitionData.divergingEpoch.endOffset >= 0))
         }
     }
 }

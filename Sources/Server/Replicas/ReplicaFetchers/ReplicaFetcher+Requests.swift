@@ -152,6 +152,10 @@ extension ReplicaFetcher {
             partition.syncIfNeeded()
             return nil
         }
+        guard partition.rebuilder?.admitFetch() != false else {
+            removeFromSession(member)
+            return nil
+        }
         member.isInSession = true
         member.sentFetchOffset = follower.logEnd
         member.sentLogStartOffset = partition.log.durableLogStartOffset

@@ -152,10 +152,8 @@ extension ReplicaFetcher {
         if partition.isThrottledFollower, !records.isEmpty {
             context.node.followerQuota.record(records.count, at: context.loop.now)
         }
-        let isDiscarded = try partition.rebuildIfOutdated(
-            before: records, leaderStart: Offset(data.logStartOffset),
-            leaderEnd: Offset(data.highWatermark))
-        guard !isDiscarded else { return keepOffsets(of: data, for: partition.key) }
+        try partition.checkForMissedCompaction(
+            in: records, leaderHighWatermark: Offset(data.highWatermark))
         try partition.appendFetched(records)
         partition.applyLeaderHighWatermark(
             Offset(data.highWatermark), logStart: Offset(data.logStartOffset))

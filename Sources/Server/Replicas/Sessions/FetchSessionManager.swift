@@ -213,7 +213,8 @@ package final class FetchSessionManager: SessionWatchListener {
                         currentLeaderEpoch: LeaderEpoch(partition.currentLeaderEpoch),
                         lastFetchedEpoch: LeaderEpoch(partition.lastFetchedEpoch),
                         logStartOffset: Offset(partition.logStartOffset),
-                        knownHighWatermark: Offset(partition.highWatermark)))
+                        knownHighWatermark: Offset(partition.highWatermark),
+                        logCopy: LogCopyField(in: partition.unknownTaggedFields)))
             }
         }
         return targets

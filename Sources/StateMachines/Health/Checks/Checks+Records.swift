@@ -8,6 +8,19 @@ extension ClusterObservations {
             node.setAside.filter { !$0.reportsDeletionHold }.map { finding($0, of: node.id) }
         }
         return (RecoveryConfirmation(nodes).finding.map { [$0] } ?? []) + findings
+            + nodes.compactMap(Self.outdatedReplicaFinding)
+    }
+
+    private static func outdatedReplicaFinding(of node: NodeObservations) -> HealthFinding? {
+        let replicas = node.outdatedReplicas
+        guard !replicas.isEmpty else { return nil }
+        return HealthFinding(
+            .warning, .outdatedReplica,
+            "Broker \(node.id.rawValue) cannot rebuild \(counted(replicas.count, "replica")) that missed a "
+                + "compaction. As leader, such a replica can return deleted keys and aborted records.",
+            evidence: abbreviatedList(replicas.map { "\($0.partition) (\($0.obstacle))" }),
+            remedies: [.allowRebuild]
+        ).about(partitions: replicas.map(\.partition))
     }
 
     private func finding(_ summary: SetAsideSummary, of id: BrokerID) -> HealthFinding {

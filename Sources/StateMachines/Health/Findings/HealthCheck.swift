@@ -52,6 +52,7 @@ package enum HealthCheck: String, CaseIterable, Sendable {
     case lostRecords = "lost-records"
     case missingRecords = "missing-records"
     case corruptRecords = "corrupt-records"
+    case outdatedReplica = "outdated-replica"
     case setAside = "set-aside"
 
     // Tiered storage.

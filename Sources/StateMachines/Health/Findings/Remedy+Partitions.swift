@@ -14,6 +14,10 @@ extension Remedy {
     static let waitForReassignment = keepingData(
         "wait until the reassignment has copied the new replica")
 
+    static let allowRebuild = keepingData(
+        "free twice the log's size on the disk, and let another replica lead until the broker logs replicaRebuilt"
+    )
+
     static let lowerMinInSync = keepingData(
         "to accept writes at once, lower min.insync.replicas; new records then have fewer copies")
 

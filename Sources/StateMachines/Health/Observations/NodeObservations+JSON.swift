@@ -15,6 +15,8 @@ extension NodeObservations {
             let tiered = json.elements("tieredPartitions", TieredPartitionStatus.init(_:)),
             let peers = json["unreachablePeers"] == nil
                 ? [] : json.elements("unreachablePeers", UnreachablePeer.init(_:)),
+            let outdated = json["outdatedReplicas"] == nil
+                ? [] : json.elements("outdatedReplicas", OutdatedReplica.init(_:)),
             let mirrors = json["mirrors"] == nil
                 ? [] : json.elements("mirrors", MirrorObservation.init(_:))
         else { return nil }
@@ -31,6 +33,7 @@ extension NodeObservations {
         }
         advertisedAddressFailure = json["advertisedAddressFailure"]?.string
         logBytes = json.integer("logBytes") ?? 0
+        outdatedReplicas = outdated
         setAside = SetAsideSummary.all(in: summary)
     }
 
@@ -48,6 +51,7 @@ extension NodeObservations {
             "failingServices": failingServices.map(\.json),
             "hangingTransactions": hangingTransactions.map(\.json),
             "slowReplicas": slowReplicas.map(\.json),
+            "outdatedReplicas": outdatedReplicas.map(\.json),
             "setAside": setAside.map(\.line).joined(separator: "\n"),
             "tieredPartitions": tieredPartitions.map(\.wireValue), "mirrors": mirrors.map(\.json),
         ]

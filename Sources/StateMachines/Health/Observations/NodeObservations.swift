@@ -66,6 +66,7 @@ package struct NodeObservations: Hashable, Sendable {
     package var failingServices: [FailingService] = []
     package var hangingTransactions: [HangingTransaction] = []
     package var slowReplicas: [SlowReplica] = []
+    package var outdatedReplicas: [OutdatedReplica] = []
     package var setAside: [SetAsideSummary] = []
     package var tieredPartitions: [TieredPartitionStatus] = []
     package var mirrors: [MirrorObservation] = []

@@ -34,6 +34,7 @@ extension ManifestHead {
         writer.uint64(journalDirectory.uuid.high)
         writer.uint64(journalDirectory.uuid.low)
         writer.int64(lastSyncedSegment.rawValue)
+        writer.bool(needsRebuild)
         return writer.finish()
     }
 
@@ -72,6 +73,7 @@ extension ManifestHead {
         unconfirmedOffsets = start >= .zero && start < end ? start..<end : nil
         journalDirectory = DirectoryID(UUID(high: try reader.uint64(), low: try reader.uint64()))
         lastSyncedSegment = Offset(try reader.int64())
+        needsRebuild = try reader.bool()
     }
 }
 

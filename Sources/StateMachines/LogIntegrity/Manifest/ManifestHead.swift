@@ -36,6 +36,8 @@ public struct ManifestHead: Hashable, Sendable {
     public var hasOtherReplicas = false
     /// True if the recovery point checkpoint may predate a truncation, and therefore proves nothing.
     public var isRecoveryPointStale = false
+    /// True if the log may lack tombstones or transaction markers that the leader's compaction had already removed.
+    public var needsRebuild = false
     /// The end offset of the last appended batch that follows an offset gap, or zero if there is no such batch. It is
     /// stored before the batch is written, so it also covers batches that no span describes yet.
     public var gapEnd = Offset.zero

@@ -1,0 +1,181 @@
+internal import LogManager
+internal import LogStorage
+internal import Metadata
+internal import Model
+internal import Ports
+internal import Replication
+internal import ServerCore
+internal import Telemetry
+
+/// Replaces the current log with a complete future log.
+extension Partition {
+    /// Durably renames the current log, so that `moved` can replace it. Returns the new path of the current log, or nil
+    /// if that log has no files. Blocks briefly on disk I/O.
+    func renameForSwap(with moved: FutureReplica) throws(LogError) -> String? {
+        try writeMoveMarker(to: moved.directory)
+        let fileSystem = context.node.world.fileSystem
+        do throws(LogError) {
+            // The copy must durably have the name of a future log before the current log loses its name.
+            if case let path = completePath(of: moved), path != moved.log.directory,
+                moved.log.isOnDisk
+            {
+                try Self.renameDurably(moved.log.directory, to: path, on: fileSystem)
+            }
+            return try log.renameForReplacement(UUID.random { context.node.world.entropy.next() })
+        } catch {
+            // If only the last sync has failed, the current log has lost its name, and a startup needs the future log.
+            if !log.isOnDisk || fileSystem.exists(log.directory) {
+                renameFutureLog(from: completePath(of: moved), to: moved.log.directory)
+            }
+            throw error
+        }
+    }
+
+    /// Returns the path at which a startup finds the complete future log during the swap.
+    private func completePath(of moved: FutureReplica) -> String {
+        guard moved.directory === directory else { return moved.log.directory }
+        return directory.path(ofFuture: name, moved.log.manifestHead.logID.uuid)
+    }
+
+    private static func renameDurably(
+        _ path: String, to target: String, on fileSystem: any FileSystem
+    ) throws(LogError) {
+        do throws(FileError) {
+            try fileSystem.rename(path, to: target)
+        } catch {
+            throw .file(error)
+        }
+        do throws(FileError) {
+            try fileSystem.syncDirectory(PathName.parent(of: target))
+        } catch {
+            throw .file(error.asSyncFailure)
+        }
+    }
+
+    /// Reverts the renaming of a future log from `original` to `path`. Does nothing if the log is still at `original`.
+    private func renameFutureLog(from path: String, to original: String) {
+        let fileSystem = context.node.world.fileSystem
+        guard !fileSystem.exists(original), fileSystem.exists(path) else { return }
+        do throws(FileError) {
+            try fileSystem.rename(path, to: original)
+        } catch {
+            context.node.log.error("futureLogRenameFailed", ["path": path, "cause": error])
+        }
+    }
+
+    /// Writes a marker file recording that the log is moving to `target`. The marker stays until the controller has
+    /// recorded the new directory. Blocks on disk I/O.
+    private func writeMoveMarker(to target: LogDirectoryHandle) throws(LogError) {
+        guard target !== directory, log.isOnDisk, context.image.metadataVersion.hasDirectories
+        else {
+            return
+        }
+        let mark = ReplicaMoveMarker(key, to: target.id, from: directory.path)
+        do throws(FileError) {
+            try mark.write(on: context.node.world.fileSystem)
+            replicaManager.placement.moveMarkers.append(mark)
+        } catch {
+            guard error.kind == .noSpace else { throw .file(error) }
+            // A full disk must not prevent a replica from moving off it.
+            context.node.log.warn("moveMarkerWriteFailed", ["partition": name, "cause": error])
+        }
+    }
+
+    /// Replaces the current log, which has already been renamed, with the complete and durable future log. Blocks
+    /// briefly on disk I/O. Restores the old log if the future log cannot be renamed or opened.
+    ///
+    /// The old log is renamed first. If the process crashes between the two renames, the next startup finds a future
+    /// log without a current log and promotes it.
+    ///
+    /// - Parameter path: The path of the renamed old log, or nil if it has no files.
+    func swapLog(for moved: FutureReplica, leaving path: String?) throws(LogError) {
+        let (old, oldDirectory, new) = (log, directory, moved.directory)
+        precondition(
+            moved.log.logEndOffset == old.logEndOffset, "the future log must have caught up")
+        let opened: PartitionLog
+        do throws(LogError) {
+            opened = try openInPlace(moved)
+        } catch {
+            rollBackSwap(from: path, instead: moved)
+            throw error
+        }
+        old.closeWithoutSync()
+        if let path {
+            oldDirectory.markCheckpointsStale(name)
+            replicaManager.placement.remove(path, of: self, in: oldDirectory)
+        }
+        future = nil
+        moved.stop()
+        if !opened.needsRebuild { endRebuild() }
+        replicaManager.storage.removeReplica(oldDirectory)
+        install(opened, in: new)
+        replicaManager.corruptionListener?.logReplaced(key)
+        if new.hasStaleCheckpoints(name) { log.markRecoveryPointUnknown() }
+        context.controlPlane?.run { $0.requestCheckpoints() }
+        if moved.purpose.rebuilder == nil {
+            context.node.log.info(
+                "replicaMoved", ["partition": name, "from": oldDirectory.path, "to": new.path])
+        } else {
+            context.node.log.info("replicaRebuilt", ["partition": name])
+        }
+    }
+
+    /// Renames the future log to the partition's directory name and reopens it there.
+    private func openInPlace(_ moved: FutureReplica) throws(LogError) -> PartitionLog {
+        let (fileSystem, new) = (context.node.world.fileSystem, moved.directory)
+        let target = new.path(of: name)
+        if moved.log.isOnDisk {
+            try Self.renameDurably(completePath(of: moved), to: target, on: fileSystem)
+        }
+        let end = log.logEndOffset
+        let opened = try PartitionLog.open(
+            name, topicID: key.topicID, in: target, configuration: settings.log,
+            history: LogCheckpointState(
+                recoveryPoint: end, logStartOffset: log.earliestOffset,
+                cleanedUpTo: log.cleanedUpTo),
+            on: fileSystem, now: context.loop.wallTime)
+        precondition(
+            opened.logEndOffset == end, "a synced log must reopen with the same end offset")
+        return opened
+    }
+
+    /// Rolls back a failed log swap. The future log is renamed back, because otherwise the next startup would find two
+    /// current logs.
+    private func rollBackSwap(from path: String?, instead moved: FutureReplica) {
+        let completePath = completePath(of: moved)
+        if moved.log.isOnDisk {
+            renameFutureLog(from: moved.directory.path(of: name), to: completePath)
+        }
+        do throws(LogError) {
+            if let path { try log.undoRename(from: path) }
+            renameFutureLog(from: completePath, to: moved.log.directory)
+        } catch {
+            replicaManager.failDirectory(directory, error, name)
+        }
+    }
+
+    /// Switches the partition to `opened`, which has the same log end offset as the previous log.
+    private func install(_ opened: PartitionLog, in new: LogDirectoryHandle) {
+        let isFollowing = follower != nil
+        if isFollowing { replicaManager.followerListener?.followingEnded(self) }
+        if new !== directory { syncState = .idle }
+        replaceLog(opened, in: new)
+        isSwappingLog = false
+        do throws(LogError) {
+            if let leader { try log.beginEpoch(leader.leaderEpoch) }
+            try log.setHasOtherReplicas(assigned.replicas != [context.nodeID])
+            if new.journal != nil { try log.setJournalDirectory(new.id) }
+            // The checkpoint files of the new directory do not have the log start offset yet.
+            try log.persistLogStart(after: log.earliestOffset)
+            if log.logStartOffset > .zero { replicaManager.groupCommit.add(self) }
+        } catch {
+            storageFailed(error)
+        }
+        log.highWatermarkAdvanced(to: highWatermark)
+        if isFollowing { replicaManager.followerListener?.followingBegan(self) }
+        syncIfNeeded()
+        // A deletion may have been waiting for a sync of the previous log.
+        logStartBecameDurable()
+        replicaManager.placement.reportDirectory(of: self)
+    }
+}

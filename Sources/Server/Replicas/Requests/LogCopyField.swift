@@ -1,0 +1,33 @@
+internal import Bytes
+internal import Model
+internal import Wire
+
+/// The tagged field of a partition in a Fetch request, with which a follower marks the reads for a replacement of its
+/// log (decision 0350). The leader retains its tombstones and transaction markers until the fetch offset reaches `end`.
+/// Apache Kafka ignores the field.
+package struct LogCopyField: Sendable {
+    /// The tagged field contains the follower's broker ID as an int32, and `end` as an int64.
+    static let tag: UInt32 = 0x4d56
+    private static let size = 12
+
+    let follower: BrokerID
+    /// The offset up to which the follower copies the leader's log.
+    let end: Offset
+
+    init(follower: BrokerID, end: Offset) { (self.follower, self.end) = (follower, end) }
+
+    /// Decodes the field, or returns nil if `fields` has no valid field with this tag.
+    init?(in fields: [RawTaggedField]) {
+        guard let data = fields.first(where: { $0.tag == Self.tag })?.data, data.count >= Self.size
+        else { return nil }
+        follower = BrokerID(data.integer(at: 0, as: Int32.self))
+        end = Offset(data.integer(at: 4, as: Int64.self))
+    }
+
+    var field: RawTaggedField {
+        var writer = ByteWriter(capacity: Self.size)
+        writer.int32(follower.rawValue)
+        writer.int64(end.rawValue)
+        return RawTaggedField(tag: Self.tag, data: writer.finish())
+    }
+}

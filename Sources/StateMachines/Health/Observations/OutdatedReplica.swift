@@ -1,0 +1,24 @@
+package import Model
+internal import TextFormats
+
+/// A replica that has missed a compaction and that is not being rebuilt at present (decision 0350).
+package struct OutdatedReplica: Hashable, Sendable {
+    package let partition: TopicPartition
+    /// The reason why the replica is not being rebuilt.
+    package let obstacle: String
+
+    package init(partition: TopicPartition, obstacle: String) {
+        (self.partition, self.obstacle) = (partition, obstacle)
+    }
+}
+
+extension OutdatedReplica {
+    init?(_ json: JSONValue) {
+        guard let partition = TopicPartition(parsing: json["partition"]?.string ?? ""),
+            let obstacle = json["obstacle"]?.string
+        else { return nil }
+        self.init(partition: partition, obstacle: obstacle)
+    }
+
+    var json: JSONValue { ["partition": partition.description, "obstacle": obstacle] }
+}

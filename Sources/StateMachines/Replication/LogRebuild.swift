@@ -1,0 +1,119 @@
+public import Model
+
+/// The state machine of a follower whose log may lack tombstones or transaction markers, in one leader epoch
+/// (decision 0350). It decides when the follower starts a `LogReplacement`, and how long the follower stays out of the
+/// ISR for that replacement.
+///
+/// A leader adds a follower to the ISR when the follower fetches at or above the high watermark. The follower
+/// therefore stays out of the ISR by delaying exactly these fetches, which also works with a Kafka leader. The
+/// follower still fetches every record that it knows to be committed.
+///
+/// Invariant: a fetch is delayed only while the follower is certainly outside the ISR, and only during one period of
+/// `isrDelayMax`.
+public struct LogRebuild: Sendable {
+    /// The longest time for which a follower that has caught up stays out of the ISR to wait for its replacement.
+    public static let isrDelayMax = Duration.seconds(10)
+    static let backoff = Duration.seconds(1)
+    /// The limit is longer than the leader's wait for an abandoned copy, so that repeated failures cannot prevent the
+    /// removal of tombstones for ever.
+    static let backoffMax = Duration.seconds(1_800)
+
+    /// The reason why no replacement is being built.
+    public enum Obstacle: Equatable, Sendable {
+        /// The log directory has no space for both logs.
+        case noSpace
+        /// The broker must not delete records until a quorum recovery is confirmed (decision 0301).
+        case deletionHold
+        /// The previous attempt has failed with this cause.
+        case failure(String)
+    }
+
+    /// The current attempt, or nil if no replacement is being built.
+    public var replacement: LogReplacement?
+    public private(set) var obstacle: Obstacle?
+    /// The highest high watermark that the leader has returned in this leader epoch.
+    private var leaderHighWatermark: Offset?
+    private var isOutsideISR: Bool
+    /// The time of the first delayed fetch.
+    private var delayedAt: Instant?
+    private var failures = 0
+    private var retryAt = Instant.zero
+
+    /// - Parameter isOutsideISR: True if the follower has not fetched in this leader epoch yet, and the ISR of this
+    ///   leader epoch excludes the follower. Only the follower's own fetch can change that.
+    public init(isOutsideISR: Bool) { self.isOutsideISR = isOutsideISR }
+
+    /// Returns the end of the last batch that may lack records because of the leader's compaction, or nil if the
+    /// fetched batches have no such gap.
+    ///
+    /// - Parameters:
+    ///   - batches: The offsets and the number of records of each fetched batch.
+    ///   - logEnd: The follower's log end offset before the append.
+    ///   - limit: The offset from which gaps are not the result of the leader's compaction.
+    public static func endOfLastGap(
+        in batches: [(offsets: Range<Offset>, recordCount: Int)], after logEnd: Offset,
+        below limit: Offset
+    ) -> Offset? {
+        var (expected, end) = (logEnd, Offset?.none)
+        for (offsets, recordCount) in batches where expected < limit {
+            if offsets.lowerBound > expected
+                || Int64(recordCount) < offsets.upperBound - offsets.lowerBound
+            {
+                end = offsets.upperBound
+            }
+            expected = offsets.upperBound
+        }
+        return end
+    }
+
+    // MARK: The ISR
+
+    /// Records a response of the leader. The high watermark never passes the log end offset of an ISR member, so a
+    /// higher value proves that the follower is outside the ISR.
+    ///
+    /// - Parameter logEnd: The follower's log end offset before it appends the records of the response.
+    public mutating func leaderResponded(highWatermark: Offset, logEnd: Offset) {
+        leaderHighWatermark = max(leaderHighWatermark ?? .zero, highWatermark)
+        if logEnd < highWatermark { isOutsideISR = true }
+    }
+
+    /// Returns true if the follower may fetch from `logEnd` now, and assumes that the follower then sends that fetch.
+    public mutating func admitFetch(from logEnd: Offset, now: Instant) -> Bool {
+        if let leaderHighWatermark, logEnd < leaderHighWatermark { return true }
+        if isOutsideISR, obstacle == nil {
+            let start = delayedAt ?? now
+            delayedAt = start
+            if now - start < Self.isrDelayMax { return false }
+        }
+        isOutsideISR = false
+        return true
+    }
+
+    // MARK: Attempts
+
+    /// Returns true if an attempt should start. The follower's log catches up first, so that the replacement does not
+    /// compete with that log for bandwidth.
+    public func isAttemptDue(logEnd: Offset, now: Instant) -> Bool {
+        replacement == nil && now >= retryAt && logEnd >= leaderHighWatermark ?? .zero
+    }
+
+    /// Records the condition that prevents an attempt, or nil if no such condition exists any longer.
+    public mutating func setObstacle(_ obstacle: Obstacle?) { self.obstacle = obstacle }
+
+    public mutating func attemptStarted(now: Instant) {
+        precondition(replacement == nil, "only one replacement can be built at a time")
+        (replacement, obstacle) = (LogReplacement(now: now), nil)
+    }
+
+    /// Records that the replacement was discarded. After a failure, the follower joins the ISR with its own log, and
+    /// the next attempt starts after an exponential backoff.
+    ///
+    /// - Parameter failure: The cause of the failure, or nil if the attempt was only cancelled.
+    public mutating func attemptEnded(failure: Obstacle?, now: Instant) {
+        replacement = nil
+        guard let failure else { return }
+        obstacle = failure
+        retryAt = now + Self.backoff.doubled(failures, upTo: Self.backoffMax)
+        failures += 1
+    }
+}
