@@ -73,6 +73,8 @@ public struct LocalReplicaStatus: Equatable, Sendable {
     public let cleanedUpTo: Offset
     /// True if recovery has found that the log may lack acknowledged records.
     public internal(set) var isIncomplete = false
+    /// True if the log may lack tombstones or transaction markers, because the replica has missed a compaction.
+    public internal(set) var needsRebuild = false
 
     public init(
         key: PartitionKey, partition: TopicPartition, isLeader: Bool, leaderEpoch: LeaderEpoch,
@@ -240,6 +242,7 @@ extension Partition {
             newestEpochStart: log.latestEpochEntry?.startOffset, logStartOffset: log.logStartOffset,
             cleanedUpTo: log.cleanedUpTo, earliestOffset: log.earliestOffset)
         status.isIncomplete = log.loss != nil
+        status.needsRebuild = log.needsRebuild
         return status
     }
 }

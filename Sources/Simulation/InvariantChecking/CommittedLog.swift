@@ -51,6 +51,14 @@ struct CommittedLog {
     /// present.
     func sharedEnd(with log: OnDiskLogView) -> Offset {
         let found = log.fingerprints(in: .zero..<end)
+        if isCompacted {
+            // Compaction changes batches, but two logs with the same leader epoch at an offset share all earlier offsets.
+            let last = found.last { batch in
+                fingerprints[fingerprints.firstIndex(endingAfter: batch.baseOffset)...].first?
+                    .leaderEpoch == batch.leaderEpoch
+            }
+            return min(last?.nextOffset ?? log.start, end)
+        }
         let expected = fingerprints[fingerprints.firstIndex(endingAfter: log.start)...]
         let shared = zip(found, expected).prefix { $0 == $1 }
         return min(shared.last?.0.nextOffset ?? log.start, end)
@@ -61,6 +69,14 @@ struct CommittedLog {
     mutating func forget(from offset: Offset) {
         fingerprints.removeLast(fingerprints.count - fingerprints.firstIndex(endingAfter: offset))
         ends = ends.map { ($0.epoch, min($0.end, end)) }
+        let keptEnd = end
+        records?.forget(from: keptEnd)
+    }
+
+    /// Like `forget`, but the discarded records no longer permit the compaction of earlier records with their keys.
+    mutating func rewind(to offset: Offset) {
+        forget(from: offset)
+        records = records?.withoutForgottenKeys
     }
 
     /// Describes how `log` differs from the committed batches in `range`. Returns nil if they match.

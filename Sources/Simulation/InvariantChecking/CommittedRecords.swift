@@ -22,6 +22,19 @@ struct CommittedRecords {
         for record in more { if let key = record.key { newest[key] = record.offset } }
     }
 
+    /// Discards the records from `offset` on. Their keys still count as overwritten, because a replica may already have
+    /// removed the earlier records with these keys.
+    mutating func forget(from offset: Offset) {
+        records.removeSubrange(firstIndex(from: offset)...)
+    }
+
+    /// The same records, of which only those that a remaining record overwrites may be removed.
+    var withoutForgottenKeys: CommittedRecords {
+        var result = CommittedRecords()
+        result.append(records)
+        return result
+    }
+
     /// Describes why `log` is not a valid compaction of the committed records in `range`. Returns nil if it is valid.
     func difference(from log: OnDiskLogView, in range: Range<Offset>) -> String? {
         let found = log.records(in: range)

@@ -72,6 +72,9 @@ public enum Invariant: String, CaseIterable, Sendable {
     case intactLogsAreWhole
     /// A new leader has every record that was below an earlier high watermark.
     case leaderIsComplete
+    /// An unclean election never loses a record that the elected replica once had below the high watermark. For the
+    /// other elections, `leaderIsComplete` implies this rule.
+    case electionsKeepReplicatedRecords
     /// No leader epoch starts beyond the log end offset. Truncation also removes the truncated epochs (KIP-101).
     case epochsAreOfTheLog
     /// All data below the checkpointed recovery point is durable, because recovery does not validate it. No data above

@@ -225,6 +225,12 @@ public final class InvariantChecker {
         return state?.hadUncleanElection == true
     }
 
+    /// Returns true if a replica of the partition has led before it had rebuilt a log that missed a compaction.
+    package func hadOutdatedLeader(in topicPartition: TopicPartition) -> Bool {
+        let state = metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0] }
+        return state?.hadOutdatedLeader == true
+    }
+
     /// Returns true if a reassignment has ever removed a replica of the partition.
     package func hasRemovedReplicas(_ topicPartition: TopicPartition) -> Bool {
         let state = metadata.key(of: topicPartition).flatMap { partitions.partitionStates[$0] }

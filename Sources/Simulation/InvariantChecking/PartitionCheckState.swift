@@ -50,6 +50,9 @@ final class PartitionCheckState {
     var removedAtEpoch: [BrokerID: PartitionEpoch] = [:]
     /// For each node, the end offset of the records that were committed while the node was in the ISR.
     var replicatedEnds: [BrokerID: Offset] = [:]
+    /// For each node, the highest high watermark below which the node has durably had all records as a follower,
+    /// whether or not the node was in the ISR.
+    var followedEnds: [BrokerID: Offset] = [:]
     /// The log directory in which each node's replica was last observed.
     var lastDirectories: [BrokerID: String] = [:]
     /// Nodes that were removed from the replica set at some point. Their earlier logs are irrelevant.
@@ -66,6 +69,9 @@ final class PartitionCheckState {
     var deletedAtEpoch: PartitionEpoch?
     /// True if the controller has ever elected a leader that was neither in the ISR nor in the ELR.
     var hadUncleanElection = false
+    /// True if a replica has led before it had rebuilt a log that missed a compaction. As in Apache Kafka, consumers
+    /// may then receive deleted keys and aborted records (decision 0350).
+    var hadOutdatedLeader = false
     /// The receiver of the result of an unclean election that a client has requested. Nil if none is allowed.
     var onUncleanElection: ((UncleanElectionResult) -> Void)?
     /// The node that the unclean election has chosen, until that node starts to lead.

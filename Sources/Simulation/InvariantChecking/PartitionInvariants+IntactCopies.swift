@@ -14,13 +14,6 @@ extension PartitionInvariants {
         else { return }
         // After an undeletion, a replica starts with an empty log if its broker cannot restore the retained log.
         if let deleted = track.deletedAtEpoch, before.partitionEpoch <= deleted { return }
-        // A replica that lacks committed records of a compacted log may rebuild that log (decision 0350).
-        if track.committed.isCompacted, after.logEndOffset == after.logStartOffset,
-            before.logEndOffset < track.committed.end
-        {
-            track.replicatedEnds[node] = nil
-            return
-        }
         // If the node's disk was replaced or restored, only its own high watermark shows which records it has.
         let replicated = exempted.contains(node) ? .zero : track.replicatedEnds[node] ?? .zero
         let intactEnd = min(

@@ -18,18 +18,12 @@ extension PartitionInvariants {
         _ track: PartitionCheckState
     ) {
         let keptEnd = track.committed.sharedEnd(with: log)
-        if !exempted.contains(leader), let replicated = track.replicatedEnds[leader],
-            keptEnd < replicated
-        {
-            violations.report(
-                .leaderIsComplete,
-                "\(track.name): the unclean leader \(leader.rawValue) had replicated the records below "
-                    + "\(replicated.rawValue), but has only those below \(keptEnd.rawValue)")
-        }
+        checkReplicatedRecordsAreKept(in: log, upTo: keptEnd, by: leader, track)
         track.committed.unseenEnd = min(track.committed.unseenEnd, keptEnd)
         track.committed.start = min(track.committed.start, keptEnd)
         track.committed.forget(from: keptEnd)
         track.replicatedEnds = track.replicatedEnds.mapValues { min($0, keptEnd) }
+        track.followedEnds = track.followedEnds.mapValues { min($0, keptEnd) }
         for node in disks.directoryIDs.keys where node != leader {
             track.divergedReplicas[node] = min(track.divergedReplicas[node] ?? keptEnd, keptEnd)
         }
@@ -38,5 +32,42 @@ extension PartitionInvariants {
             UncleanElectionResult(
                 leaderEpoch: status.leaderEpoch,
                 epochStart: status.newestEpochStart ?? status.logEndOffset, keptEnd: keptEnd))
+    }
+
+    /// Records the high watermark that a follower had before it appended more records. A follower syncs its log before
+    /// it fetches again, so the records below that high watermark are durable.
+    func recordFollowedEnd(
+        from before: PartitionCheckState.ReplicaObservation,
+        to after: PartitionCheckState.ReplicaObservation, on node: BrokerID,
+        _ track: PartitionCheckState
+    ) {
+        guard !before.isLeader, !after.isLeader, after.logEndOffset > before.logEndOffset,
+            !track.isVolatile, track.divergedReplicas[node] == nil
+        else { return }
+        track.followedEnds[node] = max(track.followedEnds[node] ?? .zero, before.highWatermark)
+    }
+
+    private func checkReplicatedRecordsAreKept(
+        in log: OnDiskLogView, upTo keptEnd: Offset, by leader: BrokerID,
+        _ track: PartitionCheckState
+    ) {
+        guard !exempted.contains(leader) else { return }
+        let inSyncEnd = track.replicatedEnds[leader] ?? .zero
+        // A reassignment or the deletion of the topic may have removed the log with which the replica has followed.
+        let hasSameLog = !track.removedReplicas.contains(leader) && track.deletedAtEpoch == nil
+        let replicatedEnd = max(inSyncEnd, hasSameLog ? track.followedEnds[leader] ?? .zero : .zero)
+        // Outside the ISR, a follower does not receive the records that the leader has already compacted. Only the
+        // records below `inSyncEnd` can therefore be compared.
+        var kept = track.committed
+        kept.rewind(to: keptEnd)
+        let loss =
+            keptEnd < replicatedEnd
+            ? "only the records below \(keptEnd.rawValue)"
+            : kept.difference(from: log, in: .zero..<inSyncEnd)
+        guard let loss else { return }
+        violations.report(
+            .electionsKeepReplicatedRecords,
+            "\(track.name): the unclean leader \(leader.rawValue) had replicated the records below "
+                + "\(replicatedEnd.rawValue), but has \(loss)")
     }
 }

@@ -146,9 +146,13 @@ final class PartitionInvariants {
             checkTruncation(from: before, to: observation, on: incarnation.node, track)
             onTruncation(incarnation.node)
         }
+        if let before {
+            recordFollowedEnd(from: before, to: observation, on: incarnation.node, track)
+        }
         checkCheckpoints(status, incarnation, track, before)
         checkDeletionIsKept(status, on: incarnation.node, track)
         if status.isLeader {
+            if status.needsRebuild { track.hadOutdatedLeader = true }
             checkLeaderTenure(status, incarnation, track)
             checkDeletion(status, incarnation, track)
             checkISR(status, incarnation, track, committed)

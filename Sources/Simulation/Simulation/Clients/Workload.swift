@@ -51,6 +51,10 @@ public final class Workload {
         settings.contains { $0.name == "cleanup.policy" && $0.value.hasPrefix("compact") }
     }
 
+    /// True if consumers may receive deleted keys and aborted records, because a replica has led before it had rebuilt
+    /// a log that missed a compaction (decision 0350).
+    var hadOutdatedLeader: Bool { partitions.contains(where: cluster.checker.hadOutdatedLeader) }
+
     /// Creates the topic. Returns false if that does not succeed within `limit`.
     public func createTopic(
         through node: BrokerID? = nil, within limit: Duration = .seconds(10)

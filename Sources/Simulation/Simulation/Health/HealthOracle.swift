@@ -187,6 +187,9 @@ final class HealthOracle {
             let unexpected = problems?.filter { finding in
                 if finding.isOf(.voterReplaced) { return !hasReplacedVoter }
                 if finding.isOf(.quorumSize) { return voters.count != 2 }
+                if finding.isOf(.outdatedReplica) {
+                    return !finding.partitions.allSatisfy(cluster.checker.hadOutdatedLeader)
+                }
                 guard finding.isOf(.setAside, .lostRecords) else { return true }
                 return !finding.partitions.allSatisfy {
                     partitionsWithLostRecords.contains($0) || mayHaveLostRecords($0)

@@ -100,6 +100,7 @@ final class TransactionWorkload: SwarmPart {
         let hasCommitted = cluster.expect(.transactionsEnd, "a producer cannot commit") {
             producers.allSatisfy(\.isDone)
         }
+        guard !workload.hadOutdatedLeader else { return }
         if reader == nil { startReading() }
         let isRead =
             hasCommitted

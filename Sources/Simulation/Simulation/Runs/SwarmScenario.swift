@@ -183,7 +183,8 @@ final class SwarmScenario {
         for part in parts where isRunning { part.verify() }
         guard cluster.waitUntilHealthy() else { return }
         let durable = parts.flatMap(\.workloads).filter { !$0.history.isVolatile }
-        LeaderRotation(cluster: cluster, workloads: durable).check()
+        LeaderRotation(cluster: cluster, workloads: durable.filter { !$0.hadOutdatedLeader })
+            .check()
         // After these faults, brokers may set committed records aside. Only an operator can resolve the resulting
         // findings.
         let setsRecordsAside = [Fault.uncleanElection, .quorumRecovery].contains(
