@@ -43,6 +43,9 @@ class AbsentReplica(InteropTest):
         absent.restart_as(MARTLET)
         cluster.wait_in_sync()
         self.assertEqual(self.values(), EXPECTED)
+        # A Kafka leader may have lost segments without noticing, so the follower keeps the log that it has replaced.
+        set_aside = "recordsSetAside partition=compacted-0 reason=log-reset"
+        wait_until("the rebuild", lambda: set_aside in absent.log_since_start())
 
         # The gaps in Kafka's own log are valid, so its successor must not report them as missing records.
         kafka.terminate()

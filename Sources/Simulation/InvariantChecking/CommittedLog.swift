@@ -52,7 +52,8 @@ struct CommittedLog {
     func sharedEnd(with log: OnDiskLogView) -> Offset {
         let found = log.fingerprints(in: .zero..<end)
         if isCompacted {
-            // Compaction changes batches, but two logs with the same leader epoch at an offset share all earlier offsets.
+            // Compaction changes batches, but two logs with the same leader epoch at an offset share all earlier
+            // offsets.
             let last = found.last { batch in
                 fingerprints[fingerprints.firstIndex(endingAfter: batch.baseOffset)...].first?
                     .leaderEpoch == batch.leaderEpoch

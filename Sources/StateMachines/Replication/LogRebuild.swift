@@ -8,8 +8,8 @@ public import Model
 /// therefore stays out of the ISR by delaying exactly these fetches, which also works with a Kafka leader. The
 /// follower still fetches every record that it knows to be committed.
 ///
-/// Invariant: a fetch is delayed only while the follower is certainly outside the ISR, and only during one period of
-/// `isrDelayMax`.
+/// Invariant: a fetch is delayed only while the follower is certainly outside the ISR and the partition accepts writes
+/// without the follower, and only during one period of `isrDelayMax`.
 public struct LogRebuild: Sendable {
     /// The longest time for which a follower that has caught up stays out of the ISR to wait for its replacement.
     public static let isrDelayMax = Duration.seconds(10)
@@ -78,9 +78,12 @@ public struct LogRebuild: Sendable {
     }
 
     /// Returns true if the follower may fetch from `logEnd` now, and assumes that the follower then sends that fetch.
-    public mutating func admitFetch(from logEnd: Offset, now: Instant) -> Bool {
+    ///
+    /// - Parameter isBelowMinISR: True if the partition rejects writes until another replica joins the ISR.
+    public mutating func admitFetch(from logEnd: Offset, isBelowMinISR: Bool, now: Instant) -> Bool
+    {
         if let leaderHighWatermark, logEnd < leaderHighWatermark { return true }
-        if isOutsideISR, obstacle == nil {
+        if isOutsideISR, obstacle == nil, !isBelowMinISR {
             let start = delayedAt ?? now
             delayedAt = start
             if now - start < Self.isrDelayMax { return false }

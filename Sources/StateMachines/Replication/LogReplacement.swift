@@ -13,7 +13,7 @@ public import Model
 public struct LogReplacement: Equatable, Sendable {
     /// The next operation of the caller.
     public enum Step: Equatable, Sendable {
-        /// Ask the leader whether the follower's log has diverged, and call `matchedLeader` if it has not.
+        /// Let the leader check whether the follower's log has diverged, and call `matchedLeader` if it has not.
         case compareWithLeader
         /// Read the leader's batches from this offset, and call `copied` or `readFailed`.
         case read(from: Offset)

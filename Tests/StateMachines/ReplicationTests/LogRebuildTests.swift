@@ -15,7 +15,7 @@ struct LogRebuildTests {
 
     /// Returns whether the follower may fetch, for each pair of a log end offset and a time in seconds.
     private func admissions(_ rebuild: inout LogRebuild, _ fetches: [(Offset, Int64)]) -> [Bool] {
-        fetches.map { rebuild.admitFetch(from: $0, now: at($1)) }
+        fetches.map { rebuild.admitFetch(from: $0, isBelowMinISR: false, now: at($1)) }
     }
 
     @Test func `a gap before a batch and a gap inside a batch are both found`() {
@@ -45,6 +45,13 @@ struct LogRebuildTests {
         #expect(admissions(&rebuild, fetches) == [true, false, false, true])
         rebuild.leaderResponded(highWatermark: 200, logEnd: 100)
         #expect(admissions(&rebuild, [(200, 71)]) == [true])
+    }
+
+    @Test func `a follower joins the ISR at once if the ISR is below its minimum size`() {
+        var rebuild = lagging()
+        let isAdmitted = rebuild.admitFetch(from: 100, isBelowMinISR: true, now: at(0))
+        #expect(isAdmitted)
+        #expect(admissions(&rebuild, [(100, 1)]) == [true])
     }
 
     @Test func `a follower that may be in the ISR never delays a fetch`() {

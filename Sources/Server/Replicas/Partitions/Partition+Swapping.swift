@@ -21,7 +21,8 @@ extension Partition {
             {
                 try Self.renameDurably(moved.log.directory, to: path, on: fileSystem)
             }
-            return try log.renameForReplacement(UUID.random { context.node.world.entropy.next() })
+            // The shared unique ID proves to a startup that the future log is complete.
+            return try log.renameForReplacement(moved.log.manifestHead.logID.uuid)
         } catch {
             // If only the last sync has failed, the current log has lost its name, and a startup needs the future log.
             if !log.isOnDisk || fileSystem.exists(log.directory) {
@@ -102,7 +103,7 @@ extension Partition {
         old.closeWithoutSync()
         if let path {
             oldDirectory.markCheckpointsStale(name)
-            replicaManager.placement.remove(path, of: self, in: oldDirectory)
+            removeReplacedLog(old, at: path, replacedBy: moved)
         }
         future = nil
         moved.stop()
@@ -117,6 +118,32 @@ extension Partition {
                 "replicaMoved", ["partition": name, "from": oldDirectory.path, "to": new.path])
         } else {
             context.node.log.info("replicaRebuilt", ["partition": name])
+        }
+    }
+
+    /// Deletes the old log after a swap. The old log is set aside instead if its replacement comes from a leader that
+    /// runs Apache Kafka, because such a leader does not notice that it has lost segments.
+    private func removeReplacedLog(
+        _ old: PartitionLog, at path: String, replacedBy moved: FutureReplica
+    ) {
+        guard !moved.isMove, context.image.broker(assigned.leader)?.isMartlet == false,
+            context.node.setAside.isEnabled
+        else { return replicaManager.placement.remove(path, of: self, in: directory) }
+        var entry = SetAsideEntry(
+            .logReset, of: name, topicID: key.topicID,
+            offsets: old.logStartOffset..<old.logEndOffset, at: context.loop.wallTime,
+            uniqueID: context.node.world.entropy.next())
+        entry.impact = .possiblyCommitted
+        let store = SetAsideStore(in: directory.path, on: context.node.world.fileSystem)
+        directory.background.perform { [node = context.node, entry] in
+            do throws(FileError) {
+                try store.moveIn(logAt: path, as: entry)
+                node.log.recordsSetAside(entry)
+                node.setAside.requestScan()
+            } catch {
+                // The old log keeps its name, and the next startup removes it.
+                node.log.warn("setAsideFailed", ["partition": entry.partition, "cause": error])
+            }
         }
     }
 

@@ -49,7 +49,11 @@ final class ReplicaRebuilder {
     func admitFetch() -> Bool {
         // Look for an obstacle first, because the follower must not wait for a replacement that cannot be built.
         startAttemptIfDue()
-        isFetchDelayed = !state.admitFetch(from: partition.log.logEndOffset, now: context.loop.now)
+        let assigned = partition.assigned
+        let minInSync = min(partition.settings.minInSync, assigned.replicas.count)
+        isFetchDelayed = !state.admitFetch(
+            from: partition.log.logEndOffset,
+            isBelowMinISR: assigned.inSyncReplicas.count < minInSync, now: context.loop.now)
         return !isFetchDelayed
     }
 
