@@ -187,6 +187,7 @@ class Moves(Directories):
         self.node.kill()
         place = os.path.join(self.node.directory, target, "orders-0")
         os.rename(place, f"{place}.{'0' * 32}-future")
+        os.mkdir(os.path.join(self.node.directory, origin, f"orders-0.{'0' * 32}-delete"))
         self.node.start()
         self.node.wait_ready()
         self.assertIn("futureLogPromoted", self.node.tail(200))

@@ -265,36 +265,10 @@ package final class StartupLogLoader: Sendable {
         }
     }
 
-    /// Makes each future log that has no current log the partition's current log. Such a future log is complete,
-    /// because the process crashed between the two renames that swap the logs. Does nothing while a log directory is
-    /// offline, since the current log may be there.
-    private func promoteFutureLogs(
-        _ contents: inout [DirectoryID: LogDirectory.Contents]
-    ) throws(FileError) {
-        guard areAllDirectoriesOnline else { return }
-        let present = Set(contents.values.flatMap { $0.logs.map(\.partition) })
-        for open in directories {
-            let id = open.handle.id
-            for (name, path) in contents[id]?.futures ?? [] where !present.contains(name) {
-                let target = open.handle.path(of: name)
-                try node.world.fileSystem.rename(path, to: target)
-                try node.world.fileSystem.syncDirectory(open.handle.path)
-                log.info("futureLogPromoted", ["partition": name, "path": target])
-                contents[id]?.logs.append((name, target))
-                // The old directory's checkpoint entries also apply to the copy.
-                let all = Array(contents.values)
-                func row(_ rows: KeyPath<LogDirectory.Contents, [TopicPartition: Offset]>)
-                    -> Offset?
-                {
-                    all.compactMap { $0[keyPath: rows][name] }.max()
-                }
-                contents[id]?.recoveryPoints[name] = row(\.recoveryPoints)
-                contents[id]?.logStarts[name] = row(\.logStarts)
-                contents[id]?.highWatermarks[name] = row(\.highWatermarks)
-                contents[id]?.cleanerOffsets[name] = row(\.cleanerOffsets)
-                contents[id]?.futures.removeAll { $0.partition == name }
-            }
-        }
+    private var interruptedSwaps: InterruptedSwaps {
+        InterruptedSwaps(
+            node: node, directories: directories.map(\.handle),
+            areAllDirectoriesOnline: areAllDirectoriesOnline, now: now)
     }
 
     /// True if none of the node's log directories is offline.
@@ -308,7 +282,7 @@ package final class StartupLogLoader: Sendable {
     private func openLogs(after journals: [JournalRecovery]) {
         var contents = state.withLock { $0.contents }
         do throws(FileError) {
-            try promoteFutureLogs(&contents)
+            try interruptedSwaps.promoteFutureLogs(&contents)
         } catch {
             let errorMessage = "\(error)"
             state.withLock { $0.errorMessage = errorMessage }
@@ -419,7 +393,8 @@ package final class StartupLogLoader: Sendable {
         }
         if done.hasLostData { outcome.previousRun.markDataLost() }
         for open in directories where !open.handle.isOffline {
-            let (deleted, handle) = (done.discarded[open.handle.id] ?? [], open.handle)
+            let handle = open.handle
+            let deleted = interruptedSwaps.removable(done.discarded[handle.id] ?? [], done.contents)
             shards[0].post { $0.removeDeleted(deleted, in: handle, since: handle.round) }
             openFutures(done.contents[open.handle.id], open.handle)
         }
