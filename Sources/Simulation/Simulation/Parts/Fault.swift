@@ -41,7 +41,10 @@ enum Fault: String, CaseIterable, Sendable {
     case lastingOutage
 
     // Tiered storage and backup.
-    case storeErrors, storeOutage, damagedObjects, lostDerivedFiles, uncleanElection, backupCrash
+    case storeErrors, storeOutage, damagedObjects, lostDerivedFiles
+    /// A stale replica of a tiered topic is elected. A run without tiering uses a compacted topic instead.
+    case uncleanElection
+    case backupCrash
     /// A new, empty cluster attaches the topics of a copy of the bucket.
     case bucketAttachment
     /// The topic `__remote_log_metadata` is lost, and an operator rebuilds it from the bucket.
@@ -93,7 +96,8 @@ enum Fault: String, CaseIterable, Sendable {
         let table: [Fault: [Feature]] = [
             .storeErrors: [.tiering, .backup], .storeOutage: [.tiering],
             .damagedObjects: [.tiering], .lostDerivedFiles: [.tiering],
-            .uncleanElection: [.tiering], .backupCrash: [.backup], .clusterRestore: [.backup],
+            .uncleanElection: [.tiering, .compaction],
+            .backupCrash: [.backup], .clusterRestore: [.backup],
             .transactionIndexDamage: [.transactions], .journalDamage: [.journal],
             .bucketAttachment: [.tiering], .remoteIndexLoss: [.tiering],
         ]

@@ -36,6 +36,9 @@ final class SwarmScenario {
         }
         if selection.has(.undelete) { parts.append(UndeleteWorkload(on: cluster, selection)) }
         if selection.has(.tiering) { parts.append(TieredStorageWorkload(on: cluster, selection)) }
+        if selection.has(.uncleanElection), !selection.has(.tiering) {
+            parts.append(ElectionDuringRebuild(on: cluster))
+        }
         let changes = ClusterChanges(
             on: cluster, selection, guarded: messages,
             partitions: parts.flatMap(\.workloads).flatMap(\.partitions))
