@@ -36,7 +36,11 @@ class Rebuild(unittest.TestCase):
 
     def test_an_election_during_a_copy_keeps_every_key_also_after_the_old_leader_is_replaced(self):
         topic = self.begin_slow_rebuild()
+        # The election must be unclean, so the follower must not join the ISR before the leader fails.
+        topic.follower.pause()
+        topic.wait_for(leader=1, isr={1})
         topic.leader.kill()
+        topic.follower.resume()
         shutil.rmtree(topic.leader.properties["log.dirs"])
         topic.tool("configs", "--alter", "--topic", topic.name, "--add-config", "unclean.leader.election.enable=true")
         topic.wait_for(leader=2, isr={2})
@@ -50,6 +54,8 @@ class Rebuild(unittest.TestCase):
         topic.throttle_copies(False)
         topic.tool("leader-election", "--election-type", "preferred", "--all-topic-partitions")
         topic.wait_for_event("replicaRebuilt")
+        # After an unclean election, the leader may lack records of the replaced log.
+        topic.wait_for_event("recordsSetAside partition=table-0 reason=log-reset")
         topic.write({b"later": b"value"})
         topic.elect_follower()
         self.assertLessEqual({*KEYS, b"missed", b"later"}, topic.keys())

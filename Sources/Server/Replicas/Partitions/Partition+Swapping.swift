@@ -122,13 +122,17 @@ extension Partition {
     }
 
     /// Deletes the old log after a swap. The old log is set aside instead if its replacement comes from a leader that
-    /// runs Apache Kafka, because such a leader does not notice that it has lost segments.
+    /// may lack records without noticing. A leader that runs Apache Kafka does not detect lost segments. After an
+    /// unclean election, a leader may lack both a compacted value and the record that had overwritten that value.
     private func removeReplacedLog(
         _ old: PartitionLog, at path: String, replacedBy moved: FutureReplica
     ) {
-        guard !moved.isMove, context.image.broker(assigned.leader)?.isMartlet == false,
-            context.node.setAside.isEnabled
-        else { return replicaManager.placement.remove(path, of: self, in: directory) }
+        let mayLeaderLackRecords =
+            context.image.broker(assigned.leader)?.isMartlet == false
+            || context.node.replicaHistory.hadUncleanElection(key, after: .none)
+        guard !moved.isMove, mayLeaderLackRecords, context.node.setAside.isEnabled else {
+            return replicaManager.placement.remove(path, of: self, in: directory)
+        }
         var entry = SetAsideEntry(
             .logReset, of: name, topicID: key.topicID,
             offsets: old.logStartOffset..<old.logEndOffset, at: context.loop.wallTime,
