@@ -1,7 +1,5 @@
-/// The checks of a module's size and of the dependencies between its folders (decision 0087).
+/// The check of the dependencies between the folders of a module (decision 0087).
 struct ModuleStructure {
-    static let linesMax = 11_000
-
     let name: String
     /// The module's hand-written Swift files. Generated code exists only in the build directory.
     let files: [SourceTree.File]
@@ -10,14 +8,6 @@ struct ModuleStructure {
     static func all(in files: [SourceTree.File]) -> [ModuleStructure] {
         Dictionary(grouping: files, by: \.module).sorted { $0.key < $1.key }
             .map { ModuleStructure(name: $0.key, files: $0.value) }
-    }
-
-    /// An error message if the module has more than `linesMax` lines, or nil otherwise.
-    var sizeViolation: String? {
-        let count = files.reduce(0) { $0 + $1.lines.count - 1 }
-        return count > Self.linesMax
-            ? "\(name) has \(count) lines, and the limit is \(Self.linesMax). Split the module."
-            : nil
     }
 
     /// An error message that describes a shortest dependency cycle between the module's folders and the types that

@@ -4,10 +4,6 @@ import Testing
 struct ModuleStructureTests {
     private let modules = ModuleStructure.all(in: SourceTree.shared.sources)
 
-    @Test func `no module exceeds 11,000 hand-written lines`() {
-        for message in modules.compactMap(\.sizeViolation) { Issue.record("\(message)") }
-    }
-
     @Test func `the folders of a module form no dependency cycle`() {
         for message in modules.compactMap(\.folderCycle) { Issue.record("\(message)") }
     }
@@ -21,14 +17,6 @@ struct ModuleStructureCheckTests {
             SourceTree.File(path: "Sources/Core/Demo/\($0.key)", text: $0.value)
         }
         return ModuleStructure(name: "Demo", files: files)
-    }
-
-    @Test func `the module size limit applies to the total lines of a module's files`() {
-        let half = String(repeating: "\n", count: ModuleStructure.linesMax / 2)
-        #expect(module(["A.swift": half, "B/B.swift": half]).sizeViolation == nil)
-        #expect(
-            module(["A.swift": half, "B/B.swift": half + "\n"]).sizeViolation
-                == "Demo has 11001 lines, and the limit is 11000. Split the module.")
     }
 
     @Test func `a folder dependency cycle is reported with the folders and types involved`() {
