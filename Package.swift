@@ -355,19 +355,21 @@ let libraryNames = [
 let foldersLinkedLast = ["Client", "Streams", "Schemas", "Connect", "Backup", "Console", "Tools"]
     .map { "Sources/\($0)" }
 
+let selectedTargets = selected(from: targets(in: sources, testsAndExamples))
+
 // Only MartletStreamsDSL and MartletStreamsTesting avoid Linux-only code. They use `Span`, which needs macOS 26.
 let package = Package(
     name: "martlet", platforms: [.macOS(.v26)],
-    products: libraryNames.map { .library(name: $0, targets: [$0]) },
+    products: libraryNames.filter(selectedTargets.map(\.name).contains)
+        .map { .library(name: $0, targets: [$0]) },
     targets: prefixingInternalModules(
-        of: targets(in: sources, testsAndExamples),
+        of: selectedTargets,
         linkingLast: sources.filter { foldersLinkedLast.contains($0.key) }.flatMap(\.value)))
 
 // MARK: - Kinds of targets
 
 /// Returns the targets of the tables. Each target gets the path `<folder>/<name>`, and the test target `XTests` gets a
-/// dependency on the module `X` if that module exists. If `MARTLET_TEST_TARGETS` is set, the other test targets are
-/// omitted, because SwiftPM builds all test targets to run one test.
+/// dependency on the module `X` if that module exists.
 func targets(in tables: KeyValuePairs<String, [Target]>...) -> [Target] {
     let all = tables.joined().flatMap(\.value)
     for (folder, targets) in tables.joined() {
@@ -378,8 +380,36 @@ func targets(in tables: KeyValuePairs<String, [Target]>...) -> [Target] {
             }
         }
     }
-    let selected = Context.environment["MARTLET_TEST_TARGETS"]?.split(separator: ",")
-    return all.filter { !$0.isTest || selected?.contains($0.name[...]) ?? true }
+    return all
+}
+
+/// Returns the targets that `MARTLET_TARGETS` lists, the plugins, and their dependencies. Without that variable,
+/// returns all targets. SwiftPM can build either one product or the whole package, so the Makefile selects what to
+/// build by omitting the other targets. The selection does not change how a target is compiled (decision 0497).
+func selected(from targets: [Target]) -> [Target] {
+    guard let list = Context.environment["MARTLET_TARGETS"] else { return targets }
+    let plugins = targets.filter { $0.type == .plugin }.map(\.name)
+    let roots = list.split(separator: ",").map(String.init) + plugins
+    let needed = reachableNames(from: roots, in: directDependencies(of: targets))
+    return targets.filter { needed.contains($0.name) }
+}
+
+/// Returns the names of the direct dependencies of each target.
+func directDependencies(of targets: [Target]) -> [String: [String]] {
+    Dictionary(uniqueKeysWithValues: targets.map { ($0.name, $0.dependencies.compactMap(name)) })
+}
+
+func name(of dependency: Target.Dependency) -> String? {
+    if case .byNameItem(let name, _) = dependency { name } else { nil }
+}
+
+/// Returns `roots` and the names of their direct and indirect dependencies.
+func reachableNames(from roots: [String], in dependencies: [String: [String]]) -> Set<String> {
+    var (reachable, pending) = (Set<String>(), roots)
+    while let next = pending.popLast() {
+        if reachable.insert(next).inserted { pending += dependencies[next] ?? [] }
+    }
+    return reachable
 }
 
 /// Returns a Swift module that has a documentation page `<name>.md`.
@@ -529,9 +559,6 @@ func nonAtomicReferenceCounting() -> [String] {
 ///
 /// The linker receives the modules in alphabetical order, so those in `last` get the prefix `_Martlet_`.
 func prefixingInternalModules(of targets: [Target], linkingLast last: [Target]) -> [Target] {
-    func name(of dependency: Target.Dependency) -> String? {
-        if case .byNameItem(let name, _) = dependency { name } else { nil }
-    }
     let swiftTargets = targets.filter { $0.swiftSettings != nil }
     let modules = Set(swiftTargets.filter { $0.type == .regular }.map(\.name))
     let renamed = modules.subtracting(libraryNames)
@@ -539,15 +566,10 @@ func prefixingInternalModules(of targets: [Target], linkingLast last: [Target]) 
     func prefixed(_ name: String) -> String {
         (linkedLast.contains(name) ? "_Martlet_" : "_Martlet") + name
     }
-    let direct = Dictionary(
-        uniqueKeysWithValues: targets.map { ($0.name, $0.dependencies.compactMap(name)) })
+    let direct = directDependencies(of: targets)
     for target in swiftTargets {
         // A target gets only the aliases that it needs, so that adding a module does not recompile the others.
-        var reachable: Set<String> = []
-        var pending = [target.name]
-        while let next = pending.popLast() {
-            if reachable.insert(next).inserted { pending += direct[next] ?? [] }
-        }
+        let reachable = reachableNames(from: [target.name], in: direct)
         // SwiftPM recompiles a target only after a change to a direct dependency, so all reachable modules are listed.
         let indirect = reachable.subtracting(direct[target.name, default: []] + [target.name])
         target.dependencies += indirect.intersection(modules).sorted().map { .byName(name: $0) }

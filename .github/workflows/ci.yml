@@ -12,8 +12,8 @@ permissions:
 jobs:
   test:
     runs-on: ubuntu-24.04
-    # On a slow machine, .ci/run defers tests so that it ends before this limit.
-    timeout-minutes: 90
+    # A cold run takes at most 50 minutes on an idle machine with two cores.
+    timeout-minutes: 75
     container:
       image: swift:6.3.1-bookworm
       # The disk and network tests mount file systems and create network namespaces.

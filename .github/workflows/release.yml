@@ -33,11 +33,9 @@ jobs:
       - uses: actions/checkout@v4
       - name: Build the packages, and test them on minimal Debian systems
         run: make dist-test
-      # CI tests only a debug build on amd64. The debug build here provides the programs that the tests start.
+      # CI tests only a debug build on amd64.
       - name: Run the core tests on the release binary
-        run: |
-          make core-python executables
-          python3 Tests/Runner/stages.py --binary .build/release/martlet core --rerun
+        run: make test STAGE=processes BINARY=.build/release/martlet RERUN=1
       - name: Install the package and check its version and its build profile
         run: |
           apt-get install -y ./.build/dist/*.deb

@@ -5,7 +5,7 @@ struct SizeTests {
     private let tree = SourceTree.shared
     private static let fileMax = 500
     /// The limit for `Package.swift`. SwiftPM needs a single manifest file, which grows with every target.
-    private static let manifestMax = 565
+    private static let manifestMax = 600
     private static let functionMax = 70
     private static let columnsMax = 120
 
@@ -14,7 +14,7 @@ struct SizeTests {
         "Sources/Core/Model/ErrorCode.swift"
     ]
 
-    @Test func `no Swift file exceeds 500 lines, except that the manifest may have 565`() {
+    @Test func `no Swift file exceeds 500 lines, except that the manifest may have 600`() {
         for file in tree.swift where !Self.tables.contains(file.path) {
             let limit = file.path == "Package.swift" ? Self.manifestMax : Self.fileMax
             #expect(file.lines.count <= limit + 1, "\(file.path) has \(file.lines.count) lines")

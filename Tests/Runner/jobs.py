@@ -11,7 +11,8 @@ import time
 
 from isolation import NAMESPACES, can_isolate
 
-LOGS = ".build/logs"
+# Runs that must not replace each other's logs set this variable.
+LOGS = os.environ.get("MARTLET_LOGS", ".build/logs")
 SIMULATE = ".build/debug/simulate"
 PYTHON = ".venv/bin/python"
 SWIFT_TESTS = ".build/debug/martletPackageTests.xctest"
@@ -55,8 +56,6 @@ class Job:
     is_background = False
     # A simulation has a time limit for each seed, so the other jobs must not starve it.
     niceness = 5
-    # No deferrable job starts after the deadline of the run.
-    is_deferrable = False
     # Another job that must have succeeded before this job starts.
     prerequisite = None
 
@@ -64,12 +63,11 @@ class Job:
         self.name, self.command, self.summary, self.unit, self.environment = name, command, summary, unit, environment
         self.log = f"{LOGS}/{name}.log"
         self.process = None
-        # One of "ok", "FAILED", "FLAKY" (passed when rerun), "BLOCKED" (its prerequisite failed) and "NOT RUN".
-        self.status = "NOT RUN"
+        # One of "pending", "ok", "FAILED", "FLAKY" (passed when rerun) and "BLOCKED" (its prerequisite failed).
+        self.status = "pending"
         self.count = 0
         self.seconds = self.processor_seconds = 0
         self.skipped = []
-        self.not_run = []
         self.streamed_bytes = 0
 
     def start(self):
@@ -110,10 +108,6 @@ class Job:
         self.process.kill()
         self.process.wait()
 
-    def defer_remainder(self):
-        """Stops a deferrable command at the deadline."""
-        self.stop()
-
     def output(self):
         with open(self.log, errors="replace") as log:
             return log.read()
@@ -148,11 +142,10 @@ class Make(Job):
     # SwiftPM ends its compiler processes after SIGINT.
     stop_signal = signal.SIGINT
     is_background = True
-    niceness = 19
 
-    def __init__(self, target, is_streamed=False, is_deferrable=False):
-        self.is_streamed, self.is_deferrable = is_streamed, is_deferrable
-        super().__init__(target, ["make", "--no-print-directory", target])
+    def __init__(self, target, is_streamed=False, niceness=19, **environment):
+        self.is_streamed, self.niceness = is_streamed, niceness
+        super().__init__(target, ["make", "--no-print-directory", target], **environment)
 
 
 class SwiftTests(Job):
@@ -184,8 +177,7 @@ class Seeds(Job):
 
     is_background = True
 
-    def __init__(self, selection, is_deferrable=False):
-        self.is_deferrable = is_deferrable
+    def __init__(self, selection):
         super().__init__(
             f"seeds-{selection.replace(' ', '')}",
             [SIMULATE, *selection.split()],
@@ -194,16 +186,8 @@ class Seeds(Job):
             **SIMULATION_ENVIRONMENT,
         )
 
-    def failed_seeds(self):
-        return re.findall(r"(?m)^seed \d+: (?!ok\b)\S.*", self.output())
-
-    def defer_remainder(self):
-        """Stops the simulator at the deadline. The seeds that have already failed still fail the run."""
-        self.stop()
-        self.status = "FAILED" if self.failed_seeds() else "NOT RUN"
-
     def failure_details(self):
-        return "\n".join(self.failed_seeds()) or super().failure_details()
+        return "\n".join(re.findall(r"(?m)^seed \d+: (?!ok\b)\S.*", self.output())) or super().failure_details()
 
 
 class Counts(Job):
@@ -225,7 +209,7 @@ class ProcessTests(Job):
     is_streamed = True
 
     def __init__(self, name, binary, arguments, workers="auto"):
-        self.binary = binary
+        self.binary, self.arguments = binary, arguments
         self.report = os.path.abspath(f"{LOGS}/{name}.json")
         self.failures = {}
         # A failure is rerun only if pytest has ended normally and no process has crashed.
@@ -246,8 +230,7 @@ class ProcessTests(Job):
         except FileNotFoundError:
             self.status = "FAILED"
             return "pytest crashed or was stopped."
-        self.count, self.failures = report["count"], report["failures"]
-        self.skipped, self.not_run = report["skipped"], report["deferred"]
+        self.count, self.failures, self.skipped = report["count"], report["failures"], report["skipped"]
         self.may_rerun = self.process.returncode == PYTEST_TESTS_FAILED and not report["has_crash"]
         notes = {"tests": self.count, "failed": len(self.failures), "skipped": len(self.skipped)}
         return ", ".join(f"{count} {what}" for what, count in notes.items() if count)

@@ -4,15 +4,14 @@ With `-n`, a `Controller` distributes the modules, and each pytest-xdist worker 
 pytest process itself has the `Executor`.
 """
 
+import argparse
 import collections
 import contextlib
 import faulthandler
 import fcntl
 import gc
 import json
-import math
 import os
-import pathlib
 import shlex
 import sys
 import tempfile
@@ -25,9 +24,10 @@ from xdist.scheduler import LoadFileScheduling
 
 import admission
 import isolation
-from pytest_report import DEFERRED, Report
+import tiers
+from pytest_report import Report
+from tiers import ROOT
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 # The wall seconds of each module in an earlier run. A module that is not listed is estimated from its number of tests.
 DURATIONS = ROOT / "Tests" / "Runner" / "durations.json"
 ESTIMATED_SECONDS_PER_TEST = 5
@@ -39,7 +39,8 @@ def pytest_addoption(parser):
     add = parser.getgroup("martlet").addoption
     default_binary = os.environ.get("MARTLET_BINARY", ROOT / ".build" / "debug" / "martlet")
     add("--binary", default=str(default_binary), help="the binary to test; the default is the debug build")
-    add("--deadline", type=float, default=math.inf, help="start no deferrable test after this Unix time")
+    add("--tier", help=f"run only the tests of these tiers of {tiers.TABLE}, separated by commas")
+    add("--product", help=f"run only the tests of these products of {tiers.TABLE}, separated by commas")
     add("--time-limit", type=float, default=1800, help="end the test process if a test runs for more seconds")
     add("--report", metavar="FILE", help="write the results to this file as JSON")
 
@@ -51,6 +52,8 @@ def pytest_configure(config):
     config.pluginmanager.register(Controller(config) if is_controller else Executor(config))
     if not hasattr(config, "workerinput"):
         config.pluginmanager.register(Report(config, shows_modules=is_controller))
+    if config.option.tier or config.option.product:
+        config.pluginmanager.register(TierFilter(config))
 
 
 def pytest_report_header(config):
@@ -63,20 +66,13 @@ def pytest_xdist_auto_num_workers():
     return min(WORKERS_MAX, WORKERS_PER_PROCESSOR * admission.PROCESSORS)
 
 
-def pytest_ignore_collect(collection_path, config):
-    """With `-m core`, prevents the import of the other modules, because `make test` does not install their packages."""
-    if config.option.markexpr == "core" and collection_path.suffix == ".py":
-        return None if "pytest.mark.core" in collection_path.read_text() else True
-    return None
-
-
 @pytest.hookimpl(wrapper=True)
 def pytest_make_collect_report(collector):
     """Skips a module whose Python packages are missing, as long as only those of `make test` have been installed."""
     report = yield
     if report.failed and not os.path.exists(os.path.join(sys.prefix, ".installed")):
         error = report.longreprtext.splitlines()[-1]
-        if "ModuleNotFoundError" in error and collector.config.option.markexpr != "core":
+        if "ModuleNotFoundError" in error and not collector.config.option.tier:
             report.outcome = "skipped"
             report.longrepr = (str(collector.path), 1, f"{error.lstrip('E ')}. `make python` installs all packages.")
     return report
@@ -88,21 +84,43 @@ def module_of(item):
 
 @pytest.hookimpl(trylast=True)
 def pytest_collection_modifyitems(config, items):
-    """Puts long modules first, so that a parallel run does not end with one long module.
-
-    If the run has a deadline, the modules whose tests are all deferrable come last.
-    """
+    """Puts long modules first, so that a parallel run does not end with one long module."""
     if not hasattr(config, "workerinput"):
         return
     durations = json.loads(DURATIONS.read_text())
     sizes = collections.Counter(map(module_of, items))
-    has_deadline = config.option.deadline < math.inf
-    required = {module_of(item) for item in items if not (has_deadline and item.get_closest_marker("deferrable"))}
     keys = {
-        module: (module not in required, -durations.get(module, size * ESTIMATED_SECONDS_PER_TEST), module)
-        for module, size in sizes.items()
+        module: (-durations.get(module, size * ESTIMATED_SECONDS_PER_TEST), module) for module, size in sizes.items()
     }
     items.sort(key=lambda item: keys[module_of(item)])
+
+
+class TierFilter:
+    """The hooks that omit the tests of other tiers and products."""
+
+    def __init__(self, config):
+        self.root, self.table = config.rootpath, tiers.Table(config.rootpath)
+        try:
+            self.tiers = tiers.names_of(tiers.TIERS)(config.option.tier or ",".join(tiers.TIERS))
+            products = tiers.names_of(self.table.products)(config.option.product or ",".join(self.table.products))
+        except argparse.ArgumentTypeError as error:
+            raise pytest.UsageError(error) from None
+        self.modules = {self.root / module for module in self.table.select(self.tiers, products).modules}
+
+    def pytest_ignore_collect(self, collection_path):
+        """Prevents the import of the other modules, because each tier installs only the packages that it needs."""
+        return True if collection_path.suffix == ".py" and collection_path not in self.modules else None
+
+    def is_selected(self, item):
+        if item.path not in self.modules:
+            return False
+        # The ID of a parameterized test ends with its parameters in brackets.
+        test = item.nodeid.partition("::")[2].partition("[")[0]
+        return self.table.tier_of(f"{item.path.relative_to(self.root / tiers.PROCESS_TESTS)}::{test}") in self.tiers
+
+    def pytest_collection_modifyitems(self, config, items):
+        config.hook.pytest_deselected(items=[item for item in items if not self.is_selected(item)])
+        items[:] = filter(self.is_selected, items)
 
 
 def stacks_path(directory, worker):
@@ -163,7 +181,7 @@ class Executor:
         # The admission of the current module, and the wall and processor time at which that module started.
         self.admission = contextlib.ExitStack()
         self.module_start = None
-        self.is_deferred = self.ends_module = self.has_failed = False
+        self.ends_module = self.has_failed = False
 
         resources = contextlib.ExitStack()
         config.add_cleanup(resources.close)
@@ -193,19 +211,16 @@ class Executor:
                     lock.write("compiled")
             return (yield)
 
-    def defers(self, item):
-        return time.time() > self.options.deadline and item.get_closest_marker("deferrable") is not None
-
     def clocks(self):
         return time.monotonic(), isolation.processor_seconds(self.has_namespaces)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_protocol(self, item, nextitem):
-        if self.module_start is None and not self.defers(item):
+        if self.module_start is None:
             if self.worker:
                 self.admission.enter_context(admission.admitted(self.worker["directory"], self.worker["workerid"]))
             self.module_start = self.clocks()
-        self.is_deferred, self.has_failed = self.defers(item), False
+        self.has_failed = False
         self.ends_module = nextitem is None or nextitem.path != item.path
         # An exception cannot interrupt a call into librdkafka, so the limit prints all stacks and ends the process.
         faulthandler.dump_traceback_later(self.options.time_limit, file=self.stacks, exit=True)
@@ -219,11 +234,6 @@ class Executor:
 
     def pytest_enter_pdb(self):
         faulthandler.cancel_dump_traceback_later()
-
-    @pytest.hookimpl(tryfirst=True)
-    def pytest_runtest_setup(self):
-        if self.is_deferred:
-            pytest.skip(DEFERRED)
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_makereport(self, call):

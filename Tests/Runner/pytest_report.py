@@ -9,7 +9,6 @@ import pytest
 
 from scheduler import failure_excerpt
 
-DEFERRED = "deferred, because the deadline has passed"
 # Matches Swift's fatal error message, and exits caused by SIGILL, SIGTRAP, SIGABRT or SIGSEGV.
 CRASH = re.compile(r"Fatal error|exited -(?:4|5|6|11)\b")
 SLOWEST_TESTS = 20
@@ -24,7 +23,7 @@ class Report:
         self.failures = collections.defaultdict(str)
         # Whether a server or a worker has crashed, or a module cannot be imported. A rerun must not hide that.
         self.has_crash = False
-        self.skipped, self.deferred = {}, []
+        self.skipped = {}
         self.test_seconds = collections.Counter()
         # The wall seconds and the processor seconds of each module.
         self.module_seconds = {}
@@ -47,14 +46,11 @@ class Report:
             self.skipped[report.nodeid] = report.longrepr[2]
 
     def pytest_runtest_logreport(self, report):
-        if report.skipped and report.longrepr[2].endswith(DEFERRED):
-            self.deferred.append(report.nodeid)
-        elif report.skipped:
+        if report.skipped:
             self.skipped[report.nodeid] = report.longrepr[2].removeprefix("Skipped: ")
         elif report.failed:
             self.record_failure(report)
-        if report.nodeid not in self.deferred:
-            self.test_seconds[report.nodeid] += report.duration
+        self.test_seconds[report.nodeid] += report.duration
         if seconds := getattr(report, "module_seconds", None):
             self.record_module(report.nodeid.partition("::")[0], *seconds)
 
@@ -97,7 +93,6 @@ class Report:
             "failures": self.failures,
             "has_crash": self.has_crash,
             "skipped": [f"{name}: {reason}" for name, reason in self.skipped.items()],
-            "deferred": self.deferred,
         }
         durations = {module: round(wall) for module, (wall, _) in sorted(self.module_seconds.items())}
         stem = os.path.splitext(self.config.option.report)[0]

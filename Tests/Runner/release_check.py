@@ -1,12 +1,13 @@
 """Runs every kind of test on the release profile, in parts, and prints one table. `make release-check` calls this script.
 
-The result of each part is stored in .build/release-check together with a fingerprint of the source tree. A later run on
-the same tree skips the parts that have passed, so an interrupted run resumes. The exit status is 0 only if all parts
-have passed.
+The result of each part is stored in .build/release-check together with a fingerprint of the files that can affect the
+part. A later run skips the parts that have passed with the same files. An interrupted run therefore resumes, and a fix
+repeats only the parts that it can affect. The exit status is 0 only if all parts have passed.
 """
 
 import argparse
 import fcntl
+import fnmatch
 import hashlib
 import json
 import os
@@ -14,9 +15,11 @@ import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 import typing
 
+import tiers
 from scheduler import duration, say
 
 DIRECTORY = ".build/release-check"
@@ -24,6 +27,30 @@ BINARY = ".build/release/martlet"
 SEEDS_PER_PART = 500
 SEED_PARTS = 4
 PROGRESS_SECONDS = 60
+# The files that decide how every part is built and run.
+BUILD_FILES = ("Makefile", "Package.swift", "Tests/Runner/*")
+# The suites that have their own parts. No other suite reads their test modules.
+SUITES = ("Tests/Distribution", "Tests/Docker", "Tests/Interop", "Tests/Kubernetes")
+# This product's tests read the other tests and all pages.
+REPOSITORY_PRODUCT = "repository"
+
+
+class Inputs(typing.NamedTuple):
+    """The files that can affect a part, as patterns of `fnmatch`, in which `*` also matches a slash."""
+
+    included: tuple = ("*",)
+    excluded: tuple = ()
+
+    def contains(self, path):
+        def matches(patterns):
+            return any(fnmatch.fnmatchcase(path, pattern) for pattern in patterns)
+
+        return matches(self.included) and not matches(self.excluded)
+
+    def fingerprint(self, digests):
+        """Returns a hash of the input files. `digests` has the hash of every file of the source tree by path."""
+        lines = [f"{path} {digest}\n" for path, digest in sorted(digests.items()) if self.contains(path)]
+        return hashlib.sha256("".join(lines).encode()).hexdigest()
 
 
 class Part(typing.NamedTuple):
@@ -31,6 +58,7 @@ class Part(typing.NamedTuple):
     command: list
     # Returns the reason why this machine cannot run the part, or None if the machine can run it.
     obstacle: typing.Callable = lambda: None
+    inputs: Inputs = Inputs()
 
 
 def needs_root():
@@ -46,10 +74,46 @@ def needs_kafka():
     return None if os.environ.get("KAFKA_HOME") else "needs an Apache Kafka distribution in KAFKA_HOME"
 
 
-def all_parts(fingerprint):
-    """Returns the parts in the order in which they run. Each source tree gets other simulator seeds."""
-    stages = [sys.executable, "Tests/Runner/stages.py", "--binary", BINARY]
-    first_seed = 1_000_000 + int(fingerprint[:6], 16) * SEEDS_PER_PART * SEED_PARTS
+def simulator_folders():
+    """Returns the folders of the modules that the simulator consists of."""
+    with tempfile.TemporaryDirectory() as scratch:
+        command = ["swift", "package", "--scratch-path", scratch, "dump-package"]
+        manifest = subprocess.check_output(command, env={**os.environ, "MARTLET_TARGETS": "simulate"})
+    return [target["path"] for target in json.loads(manifest)["targets"]]
+
+
+def binary_inputs(table, folders=()):
+    """Returns the inputs of a part that tests the release binary with the Python modules in `folders`.
+
+    Such tests read many kinds of files, so the inputs are all files except those that are known to be irrelevant.
+    """
+    all_folders = {*SUITES, *(str(module.parent) for module in table.modules.values())}
+    excluded = [f"{folder}/test_*.py" for folder in sorted(all_folders - set(folders))]
+    excluded += ["Sources/Simulation/*", "Sources/Executables/simulate/*", "Tests/Mutants/*", "docs/decisions/*"]
+    # The interoperability tests start some of the Swift tests.
+    if "Tests/Interop" not in folders:
+        excluded += [f"{target}/*.swift" for target in table.targets.values()]
+    return Inputs(excluded=tuple(excluded))
+
+
+def process_part(table, product, stages):
+    """Returns the part that runs the process tests of a product."""
+    folders = {str(module.parent) for module in table.select(tiers.TIERS, [product]).modules}
+    inputs = Inputs() if product == REPOSITORY_PRODUCT else binary_inputs(table, folders)
+    return Part(product, [*stages, "processes", "--product", product], needs_root, inputs)
+
+
+def all_parts(table, simulator_sources, digests):
+    """Returns the parts in the order in which they run. Each version of the simulator gets other seeds."""
+    stages = [sys.executable, "Tests/Runner/stages.py", "--binary", BINARY, "--stage"]
+
+    def simulator(*files):
+        return Inputs((*BUILD_FILES, *(f"{folder}/*" for folder in simulator_sources), *files), excluded=("*.md",))
+
+    def suite(name, target, obstacle, folder):
+        return Part(name, ["make", target, f"BINARY={BINARY}"], obstacle, binary_inputs(table, [folder]))
+
+    first_seed = 1_000_000 + int(simulator().fingerprint(digests)[:6], 16) * SEEDS_PER_PART * SEED_PARTS
     seed_ranges = [
         f"SEEDS={first_seed + index * SEEDS_PER_PART}-{first_seed + (index + 1) * SEEDS_PER_PART - 1}"
         for index in range(SEED_PARTS)
@@ -59,69 +123,73 @@ def all_parts(fingerprint):
         # The part `unit` includes the architecture tests, for which `make lint` would relink the test executable.
         Part("lint", ["make", "lint-sources"]),
         Part("unit", ["make", "unit"]),
-        Part("fixed-seeds", [*stages, "swarm", "seeds"]),
-        Part("counts", [*stages, "counts"]),
-        Part("core", [*stages, "core"]),
-        Part("extended", [*stages, "extended"], needs_root),
-        Part("packages", ["make", "dist-test", f"BINARY={BINARY}"], needs_root),
-        Part("containers", ["make", "docker-test", f"BINARY={BINARY}"], needs_container_engine),
-        Part(
-            "kubernetes",
-            ["make", "kubernetes-test", f"BINARY={BINARY}"],
-            lambda: needs_root() or needs_container_engine(),
+        Part("fixed-seeds", [*stages, "seeds"], inputs=simulator(tiers.TABLE)),
+        Part("counts", [*stages, "counts"], inputs=binary_inputs(table)),
+        *(process_part(table, product, stages) for product in table.products),
+        suite("packages", "dist-test", needs_root, "Tests/Distribution"),
+        suite("containers", "docker-test", needs_container_engine, "Tests/Docker"),
+        suite("kubernetes", "kubernetes-test", lambda: needs_root() or needs_container_engine(), "Tests/Kubernetes"),
+        Part("interop", [*stages, "interop"], needs_kafka, binary_inputs(table, ["Tests/Interop"])),
+        Part("fuzz", ["Tests/Fuzz/run", BINARY, "--minutes", "20"], inputs=binary_inputs(table)),
+        *(
+            Part(f"seeds-{index + 1}", ["make", "simulate", seeds], inputs=simulator())
+            for index, seeds in enumerate(seed_ranges)
         ),
-        Part("interop", [*stages, "interop"], needs_kafka),
-        Part("fuzz", ["Tests/Fuzz/run", BINARY, "--minutes", "20"]),
-        *(Part(f"seeds-{index + 1}", ["make", "simulate", seeds]) for index, seeds in enumerate(seed_ranges)),
-        Part("mutants", ["make", "simulate-mutants"]),
+        Part("mutants", ["make", "simulate-mutants"], inputs=simulator("Tests/Mutants/*")),
         Part("docs", ["make", "docs"]),
     ]
 
 
-def tree_fingerprint():
-    """Returns a hash of all files that git tracks or could track, including uncommitted changes."""
+def file_digests():
+    """Returns the hash of each file that git tracks or could track, including uncommitted changes."""
     command = ["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"]
-    digest = hashlib.sha256()
-    for path in sorted(filter(os.path.isfile, subprocess.check_output(command).split(b"\0"))):
+    digests = {}
+    for path in filter(os.path.isfile, subprocess.check_output(command, text=True).split("\0")):
         with open(path, "rb") as file:
-            digest.update(path + b"\0" + hashlib.sha256(file.read()).digest())
-    return digest.hexdigest()
+            digests[path] = hashlib.sha256(file.read()).hexdigest()
+    return digests
 
 
 class Results:
-    """The results of the parts on one source tree. The results of another tree are discarded.
+    """The results of the parts. A stored result counts only while the inputs of its part have not changed.
 
     Several runs can share the directory, so every method reads the stored results again.
     """
 
-    def __init__(self, directory, fingerprint):
-        self.directory, self.fingerprint = directory, fingerprint
-        self.path = os.path.join(directory, "results.json")
+    def __init__(self, directory, parts, digests):
+        self.directory = directory
+        self.fingerprints = {part.name: part.inputs.fingerprint(digests) for part in parts}
+        self.path = os.path.join(directory, "parts.json")
         os.makedirs(directory, exist_ok=True)
 
     def read(self):
-        """Returns the stored result of each part by name."""
+        """Returns the stored result of each part by name, including the outdated results."""
         if not os.path.exists(self.path):
             return {}
         with open(self.path) as file:
-            stored = json.load(file)
-        return stored["parts"] if stored["fingerprint"] == self.fingerprint else {}
+            return json.load(file)
+
+    def current(self, name):
+        """Returns the result of a part, which is empty if the part has not run with its current inputs."""
+        result = self.read().get(name, {})
+        return result if result.get("fingerprint") == self.fingerprints[name] else {}
 
     def status(self, name):
-        return self.read().get(name, {}).get("status", "not run")
+        return self.current(name).get("status", "not run")
 
     def record(self, name, status, seconds, detail):
+        result = {"fingerprint": self.fingerprints[name], "status": status, "seconds": seconds, "detail": detail}
         with open(self.path + ".lock", "w") as lock:
             fcntl.flock(lock, fcntl.LOCK_EX)
-            parts = {**self.read(), name: {"status": status, "seconds": seconds, "detail": detail}}
+            results = {**self.read(), name: result}
             with open(self.path + ".new", "w") as file:
-                json.dump({"fingerprint": self.fingerprint, "parts": parts}, file, indent=1)
+                json.dump(results, file, indent=1)
             os.replace(self.path + ".new", self.path)
 
     def table(self, parts):
         lines = ["| Part | Result | Time | Detail |", "|---|---|--:|---|"]
         for part in parts:
-            result = self.read().get(part.name, {})
+            result = self.current(part.name)
             seconds = duration(result["seconds"]) if result.get("seconds") else ""
             lines.append(f"| {part.name} | {self.status(part.name)} | {seconds} | {result.get('detail', '')} |")
         return "\n".join(lines)
@@ -142,7 +210,7 @@ def run_part(part, results):
     say(f"{part.name}: {' '.join(part.command)} (output: {log})")
     results.record(part.name, "not run", 0, "is running or was interrupted")
     # With CI set, a test that skips itself fails its part.
-    environment = {**os.environ, "CI": "true"}
+    environment = {**os.environ, "CI": "true", "MARTLET_LOGS": os.path.join(results.directory, part.name)}
     with open(log, "w") as output:
         process = subprocess.Popen(
             part.command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, env=environment
@@ -166,9 +234,9 @@ def check(parts, selected, results):
 
 
 def main():
-    os.chdir(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", ".."))
-    fingerprint = tree_fingerprint()
-    parts = all_parts(fingerprint)
+    os.chdir(tiers.ROOT)
+    digests = file_digests()
+    parts = all_parts(tiers.checked_table(), simulator_folders(), digests)
     names = [part.name for part in parts]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("parts", nargs="*", metavar="PART", help=f"one of {', '.join(names)}; the default is all parts")
@@ -178,7 +246,7 @@ def main():
         parser.error(f"There is no part named {', '.join(sorted(unknown))}. The parts are {', '.join(names)}.")
     # A shell that starts this script in the background makes it ignore SIGINT.
     signal.signal(signal.SIGINT, signal.default_int_handler)
-    results = Results(DIRECTORY, fingerprint)
+    results = Results(DIRECTORY, parts, digests)
     try:
         check(parts, [] if options.status else options.parts or names, results)
     except KeyboardInterrupt:

@@ -9,7 +9,6 @@ The name is one of the following:
 """
 
 import argparse
-import math
 import os
 import pathlib
 import re
@@ -21,11 +20,9 @@ import typing
 
 import scheduler
 import stages
+import tiers
 from jobs import PYTHON, SwiftTests
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
-PROCESS_TESTS = pathlib.Path("Tests/Integration")
-SWIFT_TEST_TARGETS = ("Tests/*Tests", "Tests/*/*Tests", "docs/examples/*/*Tests")
 # These suites need more than a debug build, so each suite has a make target that prepares and runs its tests.
 SUITE_TARGETS = {
     "Tests/Interop": "interop",
@@ -49,7 +46,7 @@ def texts(directory, pattern):
 
 
 def swift_tests(name):
-    targets = sorted(path for pattern in SWIFT_TEST_TARGETS for path in pathlib.Path().glob(pattern) if path.is_dir())
+    targets = tiers.swift_targets()
     if name in [target.name for target in targets]:
         return Selection([name], ["--filter", rf"^{name}\."])
     text = re.escape(name).replace(r"\ ", " ")
@@ -62,7 +59,7 @@ def swift_tests(name):
 
 
 def python_tests(name):
-    modules = sorted(PROCESS_TESTS.rglob("test_*.py"))
+    modules = tiers.process_modules()
     path = pathlib.Path(name.partition("::")[0])
     if found := [module for module in modules if path == module or path in module.parents]:
         return Selection(found, [name])
@@ -72,7 +69,8 @@ def python_tests(name):
     if found := [module for module in modules if re.search(rf"(?m)^class {text}\(", module.read_text())]:
         return Selection(found, [f"{module}::{name}" for module in found])
     # A test method can be inherited from a class of the support package, so pytest selects the methods.
-    found = [module for module in modules if re.search(rf"def (?=test_)\w*{text}", with_support_code([module]))]
+    method = re.compile(rf"def (?=test_)\w*{text}")
+    found = [module for module in modules if method.search(tiers.with_support_code([module]))]
     return Selection(found, [*map(str, found), "-k", name])
 
 
@@ -81,7 +79,7 @@ def suite_arguments(name):
 
     If a module of the process tests has the same name, only the path selects the module of the other suite.
     """
-    is_ambiguous = any(module.stem == name for module in PROCESS_TESTS.rglob("test_*.py"))
+    is_ambiguous = any(module.stem == name for module in tiers.process_modules())
     for folder, target in SUITE_TARGETS.items():
         for module in pathlib.Path(folder).glob("test_*.py"):
             if name == str(module) or name == module.stem and not is_ambiguous:
@@ -89,38 +87,21 @@ def suite_arguments(name):
     return None
 
 
-def with_support_code(modules):
-    """Returns the text of the modules, and of all modules of the package `support` that they import."""
-    read, pending = {}, list(modules)
-    while pending:
-        path = pending.pop()
-        if path in read or not path.is_file():
-            continue
-        read[path] = path.read_text()
-        for package, names in re.findall(r"(?m)^\s*from (support[\w.]*) import (\([^)]*\)|.*)", read[path]):
-            folder = PROCESS_TESTS / package.replace(".", "/")
-            pending += [folder.with_suffix(".py"), *(folder / f"{name}.py" for name in re.findall(r"\w+", names))]
-    return "\n".join(read.values())
-
-
-def products_for(modules):
-    """Returns the executables that the Python modules can start."""
-    executables = re.findall(r'executable\(\s*"(\w+)"', pathlib.Path("Package.swift").read_text())
-    text = with_support_code(modules)
-    return ["martlet", *(name for name in executables if name[0].isupper() and f'"{name}"' in text)]
+def builds(command, targets):
+    """Builds the targets and their dependencies. Returns true if the build succeeds."""
+    return subprocess.call(command, env={**os.environ, "MARTLET_TARGETS": ",".join(targets)}) == 0
 
 
 def run_swift(selection, build):
-    environment = {**os.environ, "MARTLET_TEST_TARGETS": ",".join(selection.units)}
-    if subprocess.call([*build, "--product", "martletPackageTests"], env=environment) != 0:
+    if not builds([*build, "--product", "martletPackageTests"], selection.units):
         return 1
     job, started = SwiftTests("unit", selection.arguments), time.monotonic()
-    scheduler.run([job], math.inf)
+    scheduler.run([job])
     return stages.report([job], time.monotonic() - started, skips_fail=False)
 
 
 def run_python(selection, build):
-    if any(subprocess.call([*build, "--product", product]) != 0 for product in products_for(selection.units)):
+    if not builds(build, ["martlet", *tiers.programs_of(selection.units)]):
         return 1
     return subprocess.call([PYTHON, "-m", "pytest", *selection.arguments])
 
@@ -130,7 +111,7 @@ def main():
     parser.add_argument("--build", required=True, type=shlex.split, help="the command that makes a debug build")
     parser.add_argument("name")
     options = parser.parse_args()
-    os.chdir(ROOT)
+    os.chdir(tiers.ROOT)
     if arguments := suite_arguments(options.name):
         return subprocess.call(["make", "--no-print-directory", *arguments])
     swift = swift_tests(options.name)

@@ -33,7 +33,7 @@ def may_start(job, running, processors=PROCESSORS):
 
 
 def show_progress(jobs, running, started):
-    done = sum(job.status != "NOT RUN" for job in jobs)
+    done = sum(job.status != "pending" for job in jobs)
     text = f"{done} of {len(jobs)} jobs done after {duration(time.monotonic() - started)}; running "
     text += ", ".join(job.name for job in running)
     if sys.stdout.isatty():
@@ -47,28 +47,23 @@ def failure_excerpt(details):
     return "\n".join(f"        {line[:FAILURE_EXCERPT_COLUMNS]}" for line in lines)
 
 
-def run(jobs, deadline):
-    """Starts the jobs in the given order, and waits for them. No deferrable job starts after the Unix time `deadline`."""
+def run(jobs):
+    """Starts the jobs in the given order, and waits for them."""
     waiting, running = list(jobs), []
     started = time.monotonic()
     next_progress = started + PROGRESS_SECONDS
     try:
         while waiting or running:
-            waiting = [job for job in waiting if not (job.is_deferrable and time.time() > deadline)]
             for job in list(waiting):
                 first = job.prerequisite
                 if first and first.status != "ok" and first not in waiting + running:
-                    # A job is deferred together with its prerequisite.
-                    job.status = "NOT RUN" if first.status == "NOT RUN" else "BLOCKED"
+                    job.status = "BLOCKED"
                     waiting.remove(job)
                 elif may_start(job, running):
                     job.start()
                     waiting.remove(job)
                     running.append(job)
             time.sleep(0.1)
-            for job in [job for job in running if job.is_deferrable and job.is_background and time.time() > deadline]:
-                running.remove(job)
-                job.defer_remainder()
             ended = [job for job in running if job.has_ended()]
             for line in [line for job in running if job.is_streamed for line in job.new_lines()]:
                 say(line)

@@ -4,16 +4,12 @@ import re
 import subprocess
 import unittest
 
-import pytest
 from confluent_kafka import Producer
 
 from support import JAVA_PROGRAMS
 from support.clients import java_client
 from support.clients.raw_client import RawClient, until
 from support.cluster import Cluster, run
-
-pytestmark = pytest.mark.deferrable
-
 
 GET_SUBSCRIPTIONS, PUSH = 71, 72
 INVALID_REQUEST, INVALID_RECORD, THROTTLED, TOO_LARGE = 42, 87, 89, 118

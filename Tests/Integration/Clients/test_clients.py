@@ -6,12 +6,7 @@ import subprocess
 import time
 import unittest
 
-import pytest
-
 from support.cluster import Cluster
-
-pytestmark = pytest.mark.core
-
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 

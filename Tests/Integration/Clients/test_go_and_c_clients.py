@@ -9,13 +9,8 @@ import shutil
 import subprocess
 import unittest
 
-import pytest
-
 from support import TEST_PROGRAMS
 from support.clients.client_programs import GO_PATH, Programs
-
-pytestmark = pytest.mark.deferrable
-
 
 # The broker versions that Sarama 1.22 can be configured for. Each one changes the requests that Sarama sends.
 SARAMA_VERSIONS = ["0.11.0.0", "1.0.0", "1.1.0", "2.0.0", "2.1.0", "2.2.0"]

@@ -8,8 +8,6 @@ import subprocess
 import sys
 import unittest
 
-import pytest
-
 from support import JAVA_PROGRAMS, ROOT
 from support.clients.client_programs import Programs
 from support.clients.codec_comparison import FieldByField
@@ -106,7 +104,6 @@ class Java(Programs, unittest.TestCase):
                 self.assertIn("BROKER", known[key][3])
 
 
-@pytest.mark.deferrable
 class Messages(FieldByField, unittest.TestCase):
     """Checks every version of every message in the Java client, as test_codec.py does for kafka-python."""
 

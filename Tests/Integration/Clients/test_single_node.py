@@ -4,14 +4,10 @@ import os
 import time
 import unittest
 
-import pytest
 from confluent_kafka import Producer, ShareConsumer
 
 from support.clients.raw_client import RawClient, batch, decode, frame
 from support.cluster import Cluster, run
-
-pytestmark = pytest.mark.core
-
 
 NONE, UNKNOWN_TOPIC, INVALID_REQUEST, SESSION_NOT_FOUND = 0, 3, 42, 70
 BROKER, SET = 4, 0

@@ -7,12 +7,8 @@ import subprocess
 import tempfile
 import unittest
 
-import pytest
-
 from support.clients.swift_client import SETTINGS
 from support.cluster import ROOT, Cluster
-
-pytestmark = pytest.mark.deferrable
 
 BUILD_TIMEOUT = 1800
 

@@ -18,7 +18,6 @@ import tempfile
 import time
 import unittest
 
-import pytest
 from confluent_kafka import Producer
 
 from support.clients.raw_client import crc32c, request_header, sized
@@ -105,7 +104,6 @@ class BadInputCase(unittest.TestCase):
         return resource.prlimit(self.node.process.pid, resource.RLIMIT_NOFILE)[0]
 
 
-@pytest.mark.core
 class MalformedInput(BadInputCase):
     """Tests bytes that no Kafka client would send, while another client keeps producing."""
 
@@ -182,7 +180,6 @@ class MalformedInput(BadInputCase):
         self.assertLessEqual(len(self.lines(FLOOD)), 1)
 
 
-@pytest.mark.core
 class IdleConnections(BadInputCase):
     """Tests that the node closes idle connections."""
 
@@ -249,7 +246,6 @@ class StartupCase(unittest.TestCase):
         return output
 
 
-@pytest.mark.core
 class StartupErrors(StartupCase):
     """Tests startup with invalid settings, directories and ports."""
 

@@ -9,7 +9,6 @@ import subprocess
 import time
 import unittest
 
-import pytest
 from confluent_kafka import Producer
 
 from support.checker import Load, check
@@ -103,7 +102,6 @@ class BalancerTest(unittest.TestCase):
             )
 
 
-@pytest.mark.core
 class ReplicationFactor(BalancerTest):
     def test_replication_factor_rises_and_falls_across_racks_and_impossible_goals_are_rejected(self):
         self.begin(4, racks="aabc")
@@ -180,7 +178,6 @@ class SingleReplicas(BalancerTest):
         self.assertEqual(self.tool("get-offsets", "--topic", "kept").stdout, "kept:0:20\nkept:1:10\n")
 
 
-@pytest.mark.core
 class Authorization(unittest.TestCase):
     def test_the_balancers_configs_need_alter_as_well_as_alter_configs(self):
         cluster = LoginCluster(

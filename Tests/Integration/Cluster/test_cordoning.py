@@ -4,16 +4,12 @@ import json
 import os
 import shutil
 
-import pytest
 from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, NewTopic
 
 from support.checker import check
 from support.cluster import run
 from support.storage import log_directories
-
-pytestmark = pytest.mark.deferrable
-
 
 SETTING = "cordoned.log.dirs"
 

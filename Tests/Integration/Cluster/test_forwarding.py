@@ -3,13 +3,8 @@
 import socket
 import unittest
 
-import pytest
-
 from support.clients.raw_client import MESSAGES, RawClient, codec, encode_request
 from support.cluster import Cluster
-
-pytestmark = pytest.mark.core
-
 
 NONE, NOT_CONTROLLER = 0, 41
 

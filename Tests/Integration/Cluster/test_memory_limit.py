@@ -11,14 +11,11 @@ import struct
 import time
 import unittest
 
-import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from support.clients.raw_client import batch, decode, frame, produce_fields, read_frame, record
 from support.cluster import Cluster, many_descriptors, run
 from support.connect.databases import eventually
-
-pytestmark = pytest.mark.deferrable
 
 MIB = 1 << 20
 LIMIT = 128 * MIB

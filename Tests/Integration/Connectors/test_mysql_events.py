@@ -3,13 +3,9 @@
 import json
 import re
 
-import pytest
-
 from support.connect import debezium_cases, mysql_cases
 from support.connect.binlog_capture import BinlogTestCase
 from support.connect.databases import MariaDB, MySQL, needs_mysql
-
-pytestmark = pytest.mark.deferrable
 
 # docs/connectors/mysql.md lists these differences.
 KNOWN_DIFFERENCES = [

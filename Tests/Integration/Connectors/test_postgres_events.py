@@ -2,13 +2,9 @@
 
 import json
 
-import pytest
-
 from support.connect import debezium_cases
 from support.connect.databases import PostgreSQL
 from support.connect.standalone_worker import WorkerTestCase
-
-pytestmark = pytest.mark.deferrable
 
 
 class RecordedEvents(WorkerTestCase):

@@ -3,15 +3,12 @@
 import json
 import os
 
-import pytest
 from selenium.webdriver import Keys
 
 from support.cluster import Cluster
 from support.connect.standalone_worker import StandaloneWorker
 from support.console.browser import BrowserTestCase
 from support.console.console_data import SINGLE_NODE
-
-pytestmark = pytest.mark.deferrable
 
 
 class ConnectorEditor(BrowserTestCase):

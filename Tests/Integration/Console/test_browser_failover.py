@@ -2,14 +2,9 @@
 
 import time
 
-import pytest
-
 from support.cluster import Cluster, run
 from support.console.browser import BrowserTestCase
 from support.console.console_data import produce
-
-pytestmark = pytest.mark.deferrable
-
 
 # Whether a canvas has a pixel in the colour of a custom property. Chromium warns about repeated reads from one canvas,
 # so the script reads a copy.

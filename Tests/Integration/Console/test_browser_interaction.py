@@ -2,15 +2,11 @@
 
 import time
 
-import pytest
 from selenium.webdriver import ActionChains, Keys
 
 from support.cluster import Cluster
 from support.console.browser import BrowserTestCase
 from support.console.console_data import SINGLE_NODE, commit, produce
-
-pytestmark = pytest.mark.deferrable
-
 
 # Returns the lowest WCAG contrast ratio among pairs of custom properties, with the pair's names.
 LOWEST_CONTRAST = """

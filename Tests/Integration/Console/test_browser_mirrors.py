@@ -1,11 +1,7 @@
 """The web console's page about cluster mirrors."""
 
-import pytest
-
 from support.console.browser import BrowserTestCase
 from support.storage.mirrors import Mirror, new_cluster, write
-
-pytestmark = pytest.mark.deferrable
 
 
 class MirrorsPage(BrowserTestCase):

@@ -8,15 +8,12 @@ import shutil
 import tempfile
 import time
 
-import pytest
 from confluent_kafka import Producer
 
 from support.cluster import Cluster, run
 from support.console.browser import LIMIT, BrowserTestCase
 from support.console.console_data import SINGLE_NODE, Member, client_settings, commit, committed, produce
 from support.storage.tiering import TIMEOUT, TieredCluster, objects_in
-
-pytestmark = pytest.mark.deferrable
 
 
 class SingleNodeCase(BrowserTestCase):

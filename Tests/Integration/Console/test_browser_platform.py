@@ -4,16 +4,12 @@ import os
 import struct
 import subprocess
 
-import pytest
-
 from support.clients.swift_client import SETTINGS as CLIENT_SETTINGS
 from support.cluster import BINARY, Cluster, run
 from support.connect.standalone_worker import StandaloneWorker
 from support.console.browser import BrowserTestCase
 from support.console.console_data import SINGLE_NODE, produce, register_schema
 from support.streams.streams_application import SETTINGS, Instance
-
-pytestmark = pytest.mark.deferrable
 
 
 class Platform(BrowserTestCase):

@@ -6,15 +6,11 @@ The test asserts that the size of each page is bounded. It prints the load times
 import statistics
 import sys
 
-import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
 from support.cluster import Cluster, many_descriptors
 from support.console.browser import BrowserTestCase
 from support.console.console_data import SINGLE_NODE, client_settings, commit
-
-pytestmark = pytest.mark.deferrable
-
 
 ELEMENTS_MAX = 2500
 

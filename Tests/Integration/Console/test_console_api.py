@@ -15,7 +15,6 @@ import unittest
 import urllib.parse
 import urllib.request
 
-import pytest
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
@@ -70,7 +69,6 @@ class SingleNodeCase(unittest.TestCase):
         consumer.close()
 
 
-@pytest.mark.deferrable
 class LagLookUps(SingleNodeCase):
     def fetches(self):
         return sum(
@@ -324,7 +322,6 @@ class Resources(SingleNodeCase):
         self.console.create_topic("mapped-too")
         self.assertIsNotNone(self.console.get("cluster", since=full["version"])["topics"])
 
-    @pytest.mark.deferrable
     def test_no_value_of_an_api_parameter_crashes_the_console(self):
         self.fill("fuzzed", 3)
         self.commit("fuzzed", "fuzzed", [1])
@@ -371,7 +368,6 @@ class Resources(SingleNodeCase):
             self.assertIn(status, (200, 400, 404, 409, 414, 428, 431), (route, str(body)[:500]))
 
 
-@pytest.mark.deferrable
 class Services(SingleNodeCase):
     settings = {
         "console.connect.urls": f"http://127.0.0.1:{PORT_BASE + 60},http://127.0.0.1:1",
@@ -527,7 +523,6 @@ class Services(SingleNodeCase):
         self.assertNotIn("hunter2", log)
 
 
-@pytest.mark.deferrable
 class Failover(unittest.TestCase):
     def test_the_timeline_explains_a_failover_that_happened_before_the_console_was_opened(self):
         cluster = self.enterContext(Cluster(3, auto_leader_rebalance_enable="false")).start(120)
@@ -588,7 +583,6 @@ class Failover(unittest.TestCase):
         self.assertIn("Broker 2 is down", json.dumps(console.get("timeline")))
 
 
-@pytest.mark.deferrable
 class Deployments(unittest.TestCase):
     def test_the_console_of_a_controller_only_node_reads_its_data_from_the_brokers(self):
         cluster = self.enterContext(Cluster(2))

@@ -10,15 +10,12 @@ import unittest
 import urllib.parse
 import urllib.request
 
-import pytest
 from confluent_kafka import Producer
 
 from support.clients.raw_client import zigzag
 from support.cluster import PORT_BASE, ROOT, Cluster, many_descriptors
 from support.connect.databases import eventually
 from support.console.console_client import ConsoleClient, code
-
-pytestmark = pytest.mark.deferrable
 
 MIB = 2**20
 REGISTRY = f"http://127.0.0.1:{PORT_BASE + 61}"

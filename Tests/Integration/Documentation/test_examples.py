@@ -17,15 +17,10 @@ import unittest
 import urllib.error
 import urllib.request
 
-import pytest
-
 from support.checker import read_all
 from support.clients import java_client
 from support.cluster import PORT_BASE, ROOT, Cluster, run
 from support.pages import BASE, Page, blocks, on_our_ports
-
-pytestmark = pytest.mark.deferrable
-
 
 EXAMPLES = os.path.join(ROOT, "docs", "examples")
 ORDERS = os.path.join(EXAMPLES, "orders")

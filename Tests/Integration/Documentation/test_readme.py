@@ -10,12 +10,8 @@ import unittest
 import urllib.error
 import urllib.request
 
-import pytest
-
 from support.cluster import BINARY, ROOT
 from support.pages import BASE, LIMIT, Page, blocks, on_our_ports
-
-pytestmark = pytest.mark.core
 
 # The pages whose commands build Martlet or run its tests and benchmarks. These commands are checked, but not run.
 TESTING_PAGES = [

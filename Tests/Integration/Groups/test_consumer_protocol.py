@@ -1,7 +1,5 @@
 """Tests the consumer group protocol (KIP-848) with librdkafka, with and without classic members in the group."""
 
-import pytest
-
 from support.clients.group_case import RECORDS, GroupCase
 from support.cluster import run
 
@@ -66,15 +64,12 @@ class ConsumerProtocol(GroupCase):
         self.shared([second], 4)
         second.close()
 
-    @pytest.mark.core
     def test_uniform_assignor_distributes_partitions_among_members(self):
         self.share()
 
-    @pytest.mark.core
     def test_range_assignor_distributes_partitions_among_members(self):
         self.share(**{"group.remote.assignor": "range"})
 
-    @pytest.mark.core
     def test_restarted_consumer_resumes_from_committed_offsets(self):
         topic = self.filled_topic()
         consumer = self.consumer(topic, topic)
@@ -89,7 +84,6 @@ class ConsumerProtocol(GroupCase):
         self.assertEqual([p.offset for p in committed], [RECORDS // 4] * 4)
         again.close()
 
-    @pytest.mark.core
     def test_members_keep_their_assignment_after_coordinator_failover(self):
         topic = self.filled_topic()
         members = [self.consumer(topic, topic) for _ in range(2)]
@@ -105,7 +99,6 @@ class ConsumerProtocol(GroupCase):
         for member in members:
             member.close()
 
-    @pytest.mark.core
     def test_restarted_static_member_gets_its_previous_assignment(self):
         topic = self.filled_topic()
         names = {"group.instance.id": "one"}, {"group.instance.id": "two"}
@@ -117,7 +110,6 @@ class ConsumerProtocol(GroupCase):
         again.close()
         second.close()
 
-    @pytest.mark.core
     def test_partitions_added_to_a_subscribed_topic_are_assigned(self):
         topic = self.filled_topic()
         consumer = self.consumer(topic, topic)
@@ -126,7 +118,6 @@ class ConsumerProtocol(GroupCase):
         self.shared([consumer], 6)
         consumer.close()
 
-    @pytest.mark.core
     def test_describe_group_shows_epochs_and_target_assignments(self):
         topic = self.filled_topic()
         members = [self.consumer(topic, topic) for _ in range(2)]
@@ -163,7 +154,6 @@ class ConsumerProtocol(GroupCase):
         for member in members:
             member.close()
 
-    @pytest.mark.core
     def test_member_subscribed_to_a_missing_topic_does_not_disrupt_its_group(self):
         topic = self.filled_topic()
         first = self.consumer(topic, topic)
@@ -190,7 +180,6 @@ class ConsumerProtocol(GroupCase):
         ).stdout
         return sum(line.startswith(group) for line in reported.splitlines())
 
-    @pytest.mark.core
     def test_regex_subscription_is_resolved_by_the_broker(self):
         topic = self.filled_topic()
         consumer = self.consumer(topic, f"^{topic}(_more)?")
@@ -243,7 +232,6 @@ class ConsumerProtocol(GroupCase):
         self.assertIn("the group changed its protocol", reported)
         self.assertIn("a member left", reported)
 
-    @pytest.mark.core
     def test_group_configs_can_be_set_described_and_deleted(self):
         tool = [
             "configs",
@@ -267,7 +255,6 @@ class ConsumerProtocol(GroupCase):
         run(*tool, "--alter", "--delete-config", "consumer.session.timeout.ms")
         self.assertNotIn("consumer.session.timeout.ms", run(*tool, "--describe").stdout)
 
-    @pytest.mark.core
     def test_describing_an_empty_group_id_fails_with_invalid_group_id(self):
         done = run(
             "consumer-groups", "--bootstrap-server", self.cluster.bootstrap, "--describe", "--group", "", check=False
@@ -275,7 +262,6 @@ class ConsumerProtocol(GroupCase):
         self.assertEqual(done.returncode, 1)
         self.assertIn("groupId is invalid", done.stdout + done.stderr)
 
-    @pytest.mark.core
     def test_cooperative_classic_member_rebalances_with_a_consumer_protocol_member(self):
         topic = self.filled_topic()
         old = self.librdkafka(topic, topic, **{"partition.assignment.strategy": "cooperative-sticky"})

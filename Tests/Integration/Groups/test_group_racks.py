@@ -9,13 +9,8 @@ import tempfile
 import threading
 import time
 
-import pytest
-
 from support.clients.group_case import GroupCase
 from support.cluster import BINARY, Cluster, run
-
-pytestmark = pytest.mark.deferrable
-
 
 # Each partition has one replica, so it is in one rack.
 PLACES = [1, 2, 3, 1, 2, 3]

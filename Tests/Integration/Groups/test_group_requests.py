@@ -3,13 +3,9 @@
 import time
 import unittest
 
-import pytest
-
 from support.clients.raw_client import RawClient
 from support.clients.raw_request_case import NONE, NOT_FOUND, UNSUPPORTED_VERSION, RawRequestCase
 from support.cluster import Cluster, run
-
-pytestmark = pytest.mark.core
 
 INCONSISTENT_GROUP_PROTOCOL, INVALID_GROUP_ID, UNKNOWN_MEMBER_ID, MEMBER_ID_REQUIRED = 23, 24, 25, 79
 

@@ -2,13 +2,8 @@
 
 import tempfile
 
-import pytest
-
 from support.clients.group_case import GroupCase
 from support.cluster import run
-
-pytestmark = pytest.mark.deferrable
-
 
 # The timestamp of the first record. Each of the two partitions gets ten records, one second apart.
 MIDNIGHT = 1_767_225_600_000

@@ -6,8 +6,6 @@ import subprocess
 import time
 import unittest
 
-import pytest
-
 from support.clients.group_case import RECORDS, GroupCase
 from support.clients.raw_client import RawClient, commit_fields
 from support.clients.request_specs import RequestSpec
@@ -45,19 +43,15 @@ class Groups(GroupCase):
         )
         second.close()
 
-    @pytest.mark.core
     def test_librdkafka_members_split_partitions_with_the_range_assignor(self):
         self.share("range")
 
-    @pytest.mark.core
     def test_librdkafka_members_split_partitions_with_the_round_robin_assignor(self):
         self.share("roundrobin")
 
-    @pytest.mark.core
     def test_librdkafka_members_split_partitions_with_the_cooperative_sticky_assignor(self):
         self.share("cooperative-sticky")
 
-    @pytest.mark.core
     def test_librdkafka_resumes_from_committed_offsets(self):
         topic = self.filled_topic()
         consumer = self.librdkafka(topic, topic)
@@ -72,7 +66,6 @@ class Groups(GroupCase):
         self.assertEqual([p.offset for p in committed], [RECORDS // 4] * 4)
         again.close()
 
-    @pytest.mark.core
     def test_committed_offsets_survive_coordinator_failover_and_a_full_cluster_restart(self):
         from confluent_kafka import Consumer, TopicPartition
 
@@ -104,7 +97,6 @@ class Groups(GroupCase):
             other.wait_ready()
         self.assertEqual(committed(), (77, "here"))
 
-    @pytest.mark.core
     def test_member_keeps_its_assignment_and_commits_after_coordinator_failover(self):
         topic = self.filled_topic()
         consumer = self.librdkafka(topic, topic)
@@ -119,7 +111,6 @@ class Groups(GroupCase):
             node.wait_ready()
         consumer.close()
 
-    @pytest.mark.core
     def test_admin_client_lists_describes_and_deletes_consumer_groups(self):
         from confluent_kafka import ConsumerGroupTopicPartitions, KafkaException, TopicPartition
         from confluent_kafka.admin import AdminClient
@@ -152,7 +143,6 @@ class Groups(GroupCase):
 
     # Other clients
 
-    @pytest.mark.core
     def test_kafka_python_group_consumer_resumes_from_committed_offsets(self):
         from kafka import KafkaConsumer
 
@@ -175,7 +165,6 @@ class Groups(GroupCase):
         self.assertEqual(list(again), [])
         again.close()
 
-    @pytest.mark.core
     def test_aiokafka_resumes_from_committed_offsets(self):
         from aiokafka import AIOKafkaConsumer
 
@@ -206,7 +195,6 @@ class Groups(GroupCase):
         self.assertEqual(asyncio.run(asyncio.wait_for(read(RECORDS), 60)), RECORDS)
         self.assertEqual(asyncio.run(asyncio.wait_for(read(0), 60)), 0)
 
-    @pytest.mark.core
     @unittest.skipUnless(shutil.which("kcat"), "kcat is not installed")
     def test_kcat_group_consumer_resumes_from_committed_offsets(self):
         topic = self.filled_topic()
@@ -227,7 +215,6 @@ class Groups(GroupCase):
         second = subprocess.run(command, capture_output=True, text=True, timeout=60)
         self.assertEqual(second.stdout, "", second.stderr)
 
-    @pytest.mark.core
     def test_offset_commit_v0_and_v1_store_offsets(self):
         from confluent_kafka import Consumer, TopicPartition
 
@@ -271,7 +258,6 @@ class Groups(GroupCase):
             node.start()
             node.wait_ready()
 
-    @pytest.mark.core
     def test_offset_fetch_returns_offsets_of_multiple_groups_in_one_request(self):
         import kafka.protocol.consumer as consumer
         import kafka.protocol.metadata as metadata
@@ -365,7 +351,6 @@ class Groups(GroupCase):
             TopicPartitions=[],
         )["ErrorCode"]
 
-    @pytest.mark.core
     def test_invalid_group_requests_are_rejected_without_disrupting_the_group(self):
         topic = self.filled_topic()
         members = [self.librdkafka(topic, topic, **{"partition.assignment.strategy": "range"}) for _ in range(2)]

@@ -8,8 +8,6 @@ from support import JAVA_PROGRAMS
 from support.clients import java_client
 from support.cluster import run
 
-pytestmark = pytest.mark.deferrable
-
 
 @pytest.fixture
 def bootstrap(kafka_cluster):

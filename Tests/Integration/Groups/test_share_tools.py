@@ -7,13 +7,9 @@ import threading
 import time
 import unittest
 
-import pytest
 from confluent_kafka import Producer
 
 from support.cluster import BINARY, Cluster, run
-
-pytestmark = pytest.mark.deferrable
-
 
 LIMIT = 60
 

@@ -4,7 +4,6 @@ import glob
 import os
 import re
 
-import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from support.clients.raw_request_case import (
@@ -17,9 +16,6 @@ from support.clients.raw_request_case import (
     RawRequestCase,
     run,
 )
-
-pytestmark = pytest.mark.deferrable
-
 
 INVALID_TOPOLOGY = 130
 MISSING_INTERNAL_TOPICS = 3

@@ -8,15 +8,10 @@ import subprocess
 import threading
 import unittest
 
-import pytest
-
 from support import JAVA_PROGRAMS
 from support.clients import java_client
 from support.cluster import Cluster, run
 from support.json_output import document
-
-pytestmark = pytest.mark.deferrable
-
 
 LIMIT = 60
 INPUT = {f"0_{n}" for n in range(4)}

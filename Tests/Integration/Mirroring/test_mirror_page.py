@@ -2,13 +2,9 @@
 
 import os
 
-import pytest
-
 from support.pages import Page, blocks
 from support.storage.backups import LIMIT
 from support.storage.mirrors import new_cluster, write
-
-pytestmark = pytest.mark.deferrable
 
 
 class MirrorPage(Page):

@@ -1,12 +1,8 @@
 """Tests the schema registry and the share groups of clusters whose logs a mirror truncates."""
 
-import pytest
-
 from support.schemas.schema_registry import Registry, record_schema
 from support.storage.backups import LIMIT
 from support.storage.mirrors import MirrorTestCase, new_cluster, write
-
-pytestmark = pytest.mark.deferrable
 
 SHARE_STATE = {
     f"share.coordinator.state.topic.{name}": 1 for name in ("num.partitions", "replication.factor", "min.isr")

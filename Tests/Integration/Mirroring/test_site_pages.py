@@ -4,7 +4,6 @@ import os
 import pathlib
 import shutil
 
-import pytest
 import yaml
 
 from support.cluster import ROOT, run
@@ -14,8 +13,6 @@ from support.runbooks import RunbookPage
 from support.security.logins import LoginCluster
 from support.storage.backups import LIMIT
 from support.storage.mirrors import new_cluster, write
-
-pytestmark = pytest.mark.deferrable
 
 DRILLS = "docs/operations/recovery-drills.md"
 # The internal topics of `martlet up` have 50 partitions, which would take most of the tests' processor time.

@@ -5,7 +5,6 @@ import os
 import struct
 import time
 
-import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 
@@ -173,7 +172,6 @@ class Lag(LagTestCase):
         self.eventually(check)
 
 
-@pytest.mark.deferrable
 class Faults(LagTestCase):
     def start(self, nodes, **properties):
         self.cluster = Cluster(nodes, **SETTINGS, **properties)
@@ -271,7 +269,6 @@ class Faults(LagTestCase):
         self.expect([0, 0, 0], LAG, topic="secret")
 
 
-@pytest.mark.deferrable
 class Scale(LagTestCase):
     GROUPS = int(os.environ.get("MARTLET_LAG_GROUPS", "100"))
 

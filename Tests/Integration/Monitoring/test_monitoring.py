@@ -6,8 +6,6 @@ import subprocess
 import tempfile
 import unittest
 
-import pytest
-
 from support.cluster import ROOT
 from support.monitoring.metrics_page import TIMEOUT
 from support.monitoring.prometheus import MONITORING, PrometheusTestCase, load, queries, rules, save, variable_queries
@@ -140,7 +138,6 @@ class Files(unittest.TestCase):
         )
 
 
-@pytest.mark.deferrable
 class WithPrometheus(PrometheusTestCase):
     def test_every_query_of_the_dashboard_and_every_metric_of_the_alerts_returns_data(self):
         dashboard = load("dashboard.json")

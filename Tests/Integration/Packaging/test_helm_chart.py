@@ -16,7 +16,6 @@ import unittest
 import urllib.error
 import urllib.request
 
-import pytest
 import yaml
 from confluent_kafka import KafkaException, Producer
 from confluent_kafka.admin import AdminClient
@@ -26,8 +25,6 @@ from support.cluster import ROOT, run
 from support.helm import CHART, helm, needs_helm, of_kind, render
 from support.kubelet import Kubelet, Pod, matches, read, write
 from support.security.certificates import Certificates
-
-pytestmark = pytest.mark.deferrable
 
 DOMAIN, ZONE, TIMEOUT = "kafka.svc.cluster.local", "topology.kubernetes.io/zone", 120
 SERVICE = f"martlet.{DOMAIN}"

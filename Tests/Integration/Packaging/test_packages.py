@@ -11,13 +11,8 @@ import subprocess
 import tempfile
 import unittest
 
-import pytest
-
 from support.cluster import BINARY, ROOT, run
 from support.pages import BASE, Page, blocks, on_our_ports
-
-pytestmark = pytest.mark.deferrable
-
 
 TIMEOUT = 300
 CHECK_PORTABILITY = os.path.join(ROOT, "docker", "packaging", "check_portability.py")

@@ -8,7 +8,6 @@ import kafka.protocol.admin as admin
 import kafka.protocol.consumer as consumer
 import kafka.protocol.metadata as metadata
 import kafka.protocol.producer as producing
-import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewTopic
 from kafka.record.memory_records import MemoryRecordsBuilder
@@ -16,9 +15,6 @@ from kafka.record.memory_records import MemoryRecordsBuilder
 from support.clients.raw_client import RawClient, sized
 from support.clients.request_specs import RequestSpec
 from support.cluster import Cluster, run
-
-pytestmark = pytest.mark.core
-
 
 NONE, OFFSET_OUT_OF_RANGE, UNKNOWN_TOPIC, NOT_LEADER, UNSUPPORTED = 0, 1, 3, 6, 35
 INVALID_REQUEST, SESSION_NOT_FOUND, SESSION_EPOCH, FENCED_EPOCH, UNKNOWN_EPOCH = 42, 70, 71, 74, 75

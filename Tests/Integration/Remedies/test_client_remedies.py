@@ -5,7 +5,6 @@ import itertools
 import re
 import socket
 
-import pytest
 from confluent_kafka import Consumer, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
@@ -13,8 +12,6 @@ from support.clients.raw_client import RawClient, batch, commit_fields, produce_
 from support.cluster import Cluster
 from support.explain_scenarios import SMALL, Member
 from support.remedies import RECORDS, TIMEOUT, RemedyCase, ends, poll, preloaded
-
-pytestmark = pytest.mark.deferrable
 
 TRANSACTIONAL = 0x10
 

@@ -5,15 +5,11 @@ import re
 import subprocess
 import unittest
 
-import pytest
-
 from support.cluster import BINARY, PORT_BASE, Cluster
 from support.connect.databases import eventually
 from support.json_output import document
 from support.remedies import TIMEOUT, ends, paste
 from support.security.certificates import Certificates, encrypt
-
-pytestmark = pytest.mark.deferrable
 
 
 class ConfigurationFile(unittest.TestCase):

@@ -7,11 +7,7 @@ import pathlib
 import re
 import unittest
 
-import pytest
-
 from support import ROOT
-
-pytestmark = pytest.mark.core
 
 TABLE = pathlib.Path(ROOT, "Sources/StateMachines/Health/Findings/HealthCheck.swift")
 CONFIGURATION_TESTS = "test_configuration_remedies.py"

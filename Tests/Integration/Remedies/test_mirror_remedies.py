@@ -3,15 +3,11 @@
 import json
 import os
 
-import pytest
-
 from support.cluster import run
 from support.console.console_client import ConsoleClient
 from support.monitoring.metrics_page import parse, select
 from support.remedies import RECORDS, TIMEOUT, RemedyCase, ends, poll
 from support.storage.mirrors import Mirror, new_cluster, write
-
-pytestmark = pytest.mark.deferrable
 
 METRICS = "lag_records", "lag_seconds", "cut_age_seconds"
 

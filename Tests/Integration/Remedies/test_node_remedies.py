@@ -9,7 +9,6 @@ import shutil
 import uuid
 from unittest import mock
 
-import pytest
 from confluent_kafka import Producer
 
 from support.clients.raw_client import RawClient
@@ -21,8 +20,6 @@ from support.security.certificates import encrypt
 from support.security.logins import PASSWORDS, LoginCluster
 from support.storage.set_aside import entries
 from support.tcp_proxy import StallingProxy
-
-pytestmark = pytest.mark.deferrable
 
 
 def configure(cluster, **settings):

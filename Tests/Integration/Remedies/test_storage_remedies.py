@@ -7,7 +7,6 @@ import shutil
 import subprocess
 import unittest
 
-import pytest
 from confluent_kafka import Consumer, TopicPartition
 
 from support.clients.raw_client import RawClient
@@ -173,7 +172,6 @@ class OneBroker(RemedyCase):
         self.follow("stop the quorum that lacks your topics|stop the nodes on which", by=other.nodes[2].kill)
 
 
-@pytest.mark.deferrable
 @unittest.skipIf(SKIP_REASON, SKIP_REASON)
 class SmallDisks(RemedyCase):
     """A broker with two log directories, and a dedicated controller. Each directory has a small file system."""

@@ -9,8 +9,6 @@ import threading
 import unittest
 from unittest import mock
 
-import pytest
-
 from support.cluster import PORT_BASE, run
 from support.remedies import TIMEOUT, RemedyCase, ends, poll
 from support.storage.object_store import BUCKET, CREDENTIALS, Endpoint, SeaweedFS, needs_seaweedfs
@@ -164,7 +162,6 @@ class OneBroker(TieredCase):
         self.assert_reads("reverted", range(130))
 
 
-@pytest.mark.deferrable
 @unittest.skipIf(SKIP_REASON, SKIP_REASON)
 class OnOwnDisk(TieredCase):
     @classmethod
@@ -193,7 +190,6 @@ class OnOwnDisk(TieredCase):
         self.assert_reads("uploaded", range(260))
 
 
-@pytest.mark.deferrable
 class TwoBrokers(TieredCase):
     brokers = 2
 
@@ -251,7 +247,6 @@ class TwoBrokers(TieredCase):
 
 
 @needs_seaweedfs
-@pytest.mark.deferrable
 class OnS3(TieredCase):
     @classmethod
     def setUpClass(cls):

@@ -3,15 +3,10 @@
 import time
 import unittest
 
-import pytest
-
 from support.checker import longest_gap
 from support.clients import client_failover
 from support.cluster import Cluster
 from support.log_format import offending_lines
-
-pytestmark = pytest.mark.deferrable
-
 
 # Shorter than every client's request timeout, so a client meets it only if the brokers redirect it.
 REDIRECTED = 20

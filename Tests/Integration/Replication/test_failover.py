@@ -8,13 +8,8 @@ import os
 import time
 import unittest
 
-import pytest
-
 from support.checker import Load, check
 from support.cluster import Cluster
-
-pytestmark = pytest.mark.core
-
 
 # Writes that have not resumed after this many seconds count as stuck.
 WAIT_LIMIT = 20

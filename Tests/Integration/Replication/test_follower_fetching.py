@@ -7,13 +7,9 @@ import threading
 import time
 import unittest
 
-import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 from support.cluster import BINARY, Cluster
-
-pytestmark = pytest.mark.deferrable
-
 
 LIMIT = 60
 SELECTOR = "org.apache.kafka.common.replica.RackAwareReplicaSelector"

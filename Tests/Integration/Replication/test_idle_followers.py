@@ -5,15 +5,11 @@ import re
 import time
 import unittest
 
-import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient
 
 from support.checker import read_all
 from support.cluster import Cluster, run
-
-pytestmark = pytest.mark.deferrable
-
 
 PARTITIONS = 240
 

@@ -6,13 +6,10 @@ import re
 import time
 import unittest
 
-import pytest
 from confluent_kafka import Producer
 
 from support.checker import Load, check, read_all
 from support.cluster import Cluster, run
-
-pytestmark = pytest.mark.core
 
 
 class Reassignment(unittest.TestCase):

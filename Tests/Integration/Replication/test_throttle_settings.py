@@ -1,10 +1,6 @@
 """Tests how DescribeConfigs reports the replication throttles of a broker."""
 
-import pytest
-
 from support.cluster import run
-
-pytestmark = pytest.mark.core
 
 
 def test_a_throttle_is_described_only_while_it_is_set(kafka_broker):

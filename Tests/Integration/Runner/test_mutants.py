@@ -9,8 +9,6 @@ import tempfile
 import unittest
 import unittest.mock
 
-import pytest
-
 from support.cluster import ROOT
 
 sys.path.append(os.path.join(ROOT, "Tests", "Mutants"))
@@ -18,8 +16,6 @@ sys.path.append(os.path.join(ROOT, "Tests", "Mutants"))
 import mutant_files
 import mutants
 import swift_tokens
-
-pytestmark = pytest.mark.core
 
 HEADERS = "Breaks: The limit is ignored.\nRule: A queue has a limit.\nCaught by: A trap.\n\n"
 

@@ -2,7 +2,6 @@
 
 import contextlib
 import io
-import math
 import os
 import pathlib
 import sys
@@ -16,7 +15,7 @@ import scheduler
 import stages
 from support import ROOT
 
-IMPORTS = "import os, pathlib, socket, subprocess, sys, time, unittest, weakref\nimport pytest\n"
+IMPORTS = "import os, pathlib, socket, subprocess, sys, time, unittest, weakref\n"
 
 
 class Plugin(unittest.TestCase):
@@ -29,13 +28,13 @@ class Plugin(unittest.TestCase):
         options = f"--config-file={ROOT}/.pytest.ini --rootdir={self.directory} -p no:cacheprovider"
         self.enterContext(unittest.mock.patch.dict(os.environ, PYTEST_ADDOPTS=options))
 
-    def run_modules(self, *arguments, **modules):
+    def run_modules(self, *arguments, folder=".", **modules):
         """Runs the modules in one worker, and returns the job. Each module is the body of the class `Sample`."""
         for name, body in modules.items():
             body = textwrap.indent(textwrap.dedent(body), "    ")
-            pathlib.Path(f"{name}.py").write_text(f"{IMPORTS}class Sample(unittest.TestCase):\n{body}")
+            pathlib.Path(folder, f"{name}.py").write_text(f"{IMPORTS}class Sample(unittest.TestCase):\n{body}")
         job = jobs.ProcessTests("sample", "martlet", [".", *arguments], workers=1)
-        scheduler.run([job], math.inf)
+        scheduler.run([job])
         return job
 
     def test_a_module_leaves_no_process_client_or_environment_variable_to_the_next_module(self):
@@ -94,24 +93,28 @@ class Plugin(unittest.TestCase):
         stages.rerun_failures([job])
         self.assertEqual(job.status, "FAILED")
 
-    def test_the_deadline_defers_only_marked_tests_and_they_are_not_reported_as_skipped(self):
-        job = self.run_modules(
-            "--deadline=0",
-            test_late="""
-                @pytest.mark.deferrable
-                def test_a(self): self.fail()
-                def test_b(self): pass
-                def test_c(self): self.skipTest("the reason")
-                """,
-        )
-        self.assertEqual((job.status, job.count, job.not_run), ("ok", 1, ["test_late.py::Sample::test_a"]))
-        self.assertEqual(job.skipped, ["test_late.py::Sample::test_c: the reason"])
+    def test_a_skipped_test_is_reported_with_its_reason(self):
+        job = self.run_modules(test_skip='def test_a(self): pass\ndef test_b(self): self.skipTest("the reason")')
+        self.assertEqual((job.status, job.count, job.skipped), ("ok", 1, ["test_skip.py::Sample::test_b: the reason"]))
 
-    def test_the_core_tier_does_not_import_modules_without_core_tests(self):
+    def test_a_tier_runs_and_reruns_only_its_own_tests_and_imports_no_other_module(self):
+        folder = pathlib.Path("Tests/Integration/Area")
+        folder.mkdir(parents=True)
+        pathlib.Path("Tests/tiers.toml").write_text(
+            f'[sample]\npaths = ["{folder}"]\ncore = ["Area/test_mixed.py"]\nci = ["Area/test_mixed.py::Sample::test_b"]'
+        )
         job = self.run_modules(
-            "-m",
-            "core",
-            test_included="@pytest.mark.core\ndef test_a(self): pass\ndef test_b(self): self.fail()",
+            "--tier=core",
+            folder=folder,
+            test_mixed="""
+                @classmethod
+                def setUpClass(cls): assert os.path.exists("second run")
+                def test_a(self): pass
+                def test_b(self): self.fail()
+                """,
             test_omitted="raise RuntimeError",
         )
-        self.assertEqual((job.status, job.count), ("ok", 1), job.output())
+        self.assertEqual((job.count, list(job.failures)), (1, [f"{folder}/test_mixed.py::Sample"]), job.output())
+        pathlib.Path("second run").touch()
+        stages.rerun_failures([job])
+        self.assertEqual(job.status, "FLAKY", self.output.getvalue())

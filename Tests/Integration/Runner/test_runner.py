@@ -4,13 +4,11 @@ import concurrent.futures
 import contextlib
 import io
 import json
-import math
 import os
 import pathlib
 import subprocess
 import sys
 import tempfile
-import time
 import unittest
 import unittest.mock
 
@@ -28,6 +26,7 @@ import release_check
 import run_by_name
 import scheduler
 import stages
+import tiers
 
 
 def job(name="job", command="true", **attributes):
@@ -70,30 +69,16 @@ class Results(unittest.TestCase):
         self.enterContext(contextlib.chdir(self.enterContext(tempfile.TemporaryDirectory())))
         self.output = self.enterContext(contextlib.redirect_stdout(io.StringIO()))
 
-    def test_an_exhausted_time_budget_defers_only_deferrable_jobs(self):
-        required, deferrable = job("required"), job("deferrable", is_deferrable=True)
-        scheduler.run([required, deferrable], deadline=time.time() - 1)
-        self.assertEqual((required.status, deferrable.status), ("ok", "NOT RUN"))
-        stages.report([required, deferrable], 0, skips_fail=True)
-        self.assertIn("exhausted:\n  deferrable\n", self.output.getvalue())
-
-    def test_the_deadline_stops_deferrable_seeds_but_does_not_hide_a_failed_seed(self):
-        for result, status in ("ok", "NOT RUN"), ("FAILED", "FAILED"):
-            seeds = jobs.Seeds("1-2", is_deferrable=True)
-            seeds.command = ["sh", "-c", f"echo 'seed 1: {result}'; exec sleep 600"]
-            scheduler.run([seeds], deadline=time.time() + 3)
-            self.assertEqual(seeds.status, status)
-
     def test_a_failed_command_fails_the_run_and_its_output_is_shown(self):
         failing = job(command="echo the cause; exit 3")
-        scheduler.run([failing], math.inf)
+        scheduler.run([failing])
         self.output.seek(0)
         self.output.truncate()
         self.assertEqual(stages.report([failing], 0, skips_fail=False), 1)
         self.assertIn("the cause", self.output.getvalue())
 
     def test_the_end_of_a_failure_is_shown_before_the_final_report(self):
-        scheduler.run([job(command="seq -f 'line %g.' 100; exit 3")], math.inf)
+        scheduler.run([job(command="seq -f 'line %g.' 100; exit 3")])
         self.assertIn("line 100.", self.output.getvalue())
         self.assertNotIn("line 90.", self.output.getvalue())
 
@@ -101,23 +86,23 @@ class Results(unittest.TestCase):
         built, broken = job("built", "sleep 0.3; touch program"), job("broken", "exit 1")
         follower, blocked = job("follower", "test -e program", prerequisite=built), job("blocked", prerequisite=broken)
         last = job("last", prerequisite=blocked)
-        scheduler.run([last, follower, blocked, built, broken], math.inf)
+        scheduler.run([last, follower, blocked, built, broken])
         self.assertEqual([each.status for each in (follower, blocked, last)], ["ok", "BLOCKED", "BLOCKED"])
 
-    def test_a_job_is_deferred_together_with_its_prerequisite(self):
-        build = job("build", "exec sleep 600", is_deferrable=True, is_background=True)
-        follower = job("follower", prerequisite=build)
-        scheduler.run([build, follower], deadline=time.time() + 1)
-        self.assertEqual((build.status, follower.status), ("NOT RUN", "NOT RUN"))
+    def test_the_summary_has_the_processor_time_of_each_job_and_their_total(self):
+        finished = [job("first", status="ok", processor_seconds=30), job("second", status="ok", processor_seconds=12)]
+        stages.report(finished, 61, skips_fail=False)
+        self.assertRegex(self.output.getvalue(), r"first +0 +30\nok +second +0 +12\n")
+        self.assertIn("PASSED in 1 min 1 s and 42 processor seconds", self.output.getvalue())
 
     def test_a_background_job_cannot_raise_its_priority_again(self):
         background = job(command="renice -n 0 $$; echo priority $(nice)", is_background=True, niceness=19)
-        scheduler.run([background], math.inf)
+        scheduler.run([background])
         self.assertIn("priority 19", background.output())
 
     def test_a_command_that_runs_no_test_fails(self):
         empty = jobs.Job("empty", ["echo", "Ran 0 tests"], r"Ran (?P<count>\d+) tests")
-        scheduler.run([empty], math.inf)
+        scheduler.run([empty])
         self.assertEqual(empty.status, "FAILED")
 
     def test_a_skipped_test_fails_the_run_only_in_ci(self):
@@ -148,11 +133,11 @@ class SelectionByName(unittest.TestCase):
         self.assertEqual(run_by_name.swift_tests("unknown.*").units + run_by_name.python_tests("unknown.*").units, [])
 
     def test_a_python_module_needs_only_the_programs_that_it_or_its_support_code_starts(self):
-        def products(name):
-            return run_by_name.products_for(run_by_name.python_tests(name).units)
+        def programs(name):
+            return tiers.programs_of(run_by_name.python_tests(name).units)
 
-        self.assertEqual(products("test_failover"), ["martlet"])
-        self.assertIn("StreamsScenarios", products("test_streams_state"))
+        self.assertEqual(programs("test_failover"), [])
+        self.assertIn("StreamsScenarios", programs("test_streams_state"))
 
 
 class BuildProgress(unittest.TestCase):
@@ -240,11 +225,11 @@ class ReleaseCheck(unittest.TestCase):
         script = f"echo {name} >> {self.directory}/started; echo summary of {name}; exit {status}"
         return release_check.Part(name, ["sh", "-c", script], **options)
 
-    def check(self, parts, selected=None, tree="first tree"):
+    def check(self, parts, selected=None, digests=None):
         """Returns the table of results, and the names of the parts that this run started."""
         started = pathlib.Path(self.directory, "started")
         started.write_text("")
-        results = release_check.Results(self.directory, tree)
+        results = release_check.Results(self.directory, parts, digests or {})
         release_check.check(parts, selected or [part.name for part in parts], results)
         return results.table(parts), started.read_text().split()
 
@@ -255,10 +240,29 @@ class ReleaseCheck(unittest.TestCase):
         self.assertRegex(table, r"\| broken \| FAILED \|.*\| summary of broken \|")
         self.assertEqual(self.check(parts)[1], ["broken"])
 
-    def test_a_change_of_the_source_tree_discards_all_results(self):
-        parts = [self.part("build"), self.part("good")]
-        self.check(parts)
-        self.assertEqual(self.check(parts, tree="second tree")[1], ["build", "good"])
+    def test_a_change_discards_only_the_results_of_the_parts_that_have_the_file_as_an_input(self):
+        code, pages = release_check.Inputs(excluded=("*.md",)), release_check.Inputs(included=("docs/*",))
+        parts = [self.part("build"), self.part("code", inputs=code), self.part("pages", inputs=pages)]
+        self.check(parts, digests={"a.swift": "1", "docs/a.md": "1"})
+        self.assertEqual(self.check(parts, digests={"a.swift": "1", "docs/a.md": "2"})[1], ["build", "pages"])
+        self.assertEqual(self.check(parts, digests={"docs/a.md": "2"})[1], ["build", "code"])
+
+    def test_a_fix_repeats_the_parts_that_it_can_affect_and_no_other_part(self):
+        with contextlib.chdir(ROOT):
+            parts = release_check.all_parts(tiers.Table(), release_check.simulator_folders(), {})
+
+        def unaffected(path):
+            return {part.name for part in parts if not part.inputs.contains(path)}
+
+        simulations = {"fixed-seeds", "mutants", "seeds-1", "seeds-2", "seeds-3", "seeds-4"}
+        others = {part.name for part in parts} - simulations - {"build", "lint", "unit", "repository", "docs"}
+        self.assertEqual(unaffected("Sources/IO/LogStorage/PartitionLog.swift"), set())
+        self.assertEqual(unaffected("Sources/Tools/AdminTools/Topics.swift"), simulations)
+        self.assertEqual(unaffected("Sources/Simulation/Simulation/Fault.swift"), others)
+        self.assertEqual(unaffected("Tests/Integration/support/cluster.py"), simulations)
+        self.assertEqual(unaffected("Tests/Integration/Mirroring/test_a.py"), simulations | others - {"mirror"})
+        self.assertEqual(unaffected("docs/quickstart.md"), simulations)
+        self.assertEqual(unaffected("docs/decisions/README.md"), simulations | others)
 
     def test_the_table_shows_unselected_and_impossible_parts_as_not_run(self):
         parts = [self.part("build"), self.part("unselected"), self.part("impossible", obstacle=lambda: "needs root")]
@@ -268,8 +272,8 @@ class ReleaseCheck(unittest.TestCase):
         self.assertIn("| impossible | not run |  | needs root |", table)
 
     def test_overlapping_runs_keep_each_others_results(self):
-        runs = [release_check.Results(self.directory, "first tree") for _ in range(4)]
         names = [f"part-{number}" for number in range(100)]
+        runs = [release_check.Results(self.directory, list(map(self.part, names)), {}) for _ in range(4)]
 
         def record(number):
             runs[number % len(runs)].record(names[number], "passed", 1, "")
@@ -324,11 +328,16 @@ class MutantBuilds(unittest.TestCase):
 
 
 class IncrementalBuilds(unittest.TestCase):
+    def targets(self, **environment):
+        """Returns the targets of the package by name."""
+        scratch = self.enterContext(tempfile.TemporaryDirectory())
+        command = ["swift", "package", "--scratch-path", scratch, "dump-package"]
+        manifest = subprocess.check_output(command, cwd=ROOT, env={**os.environ, **environment})
+        return {target["name"]: target for target in json.loads(manifest)["targets"]}
+
     def test_every_target_depends_directly_on_all_swift_modules_that_it_can_import(self):
         """SwiftPM does not recompile a target after a change to an indirect dependency."""
-        scratch = self.enterContext(tempfile.TemporaryDirectory())
-        manifest = subprocess.check_output(["swift", "package", "--scratch-path", scratch, "dump-package"], cwd=ROOT)
-        targets = json.loads(manifest)["targets"]
+        targets = self.targets().values()
         modules = {
             target["name"]
             for target in targets
@@ -339,3 +348,12 @@ class IncrementalBuilds(unittest.TestCase):
         for name, direct in uses.items():
             for dependency in direct:
                 self.assertLessEqual(uses[dependency], direct, f"{name} uses {dependency}")
+
+    def test_a_selection_of_targets_omits_the_other_targets_and_changes_no_compiler_setting(self):
+        """A different setting would recompile a module whenever a developer switches between the tiers."""
+        complete, selected = self.targets(), self.targets(MARTLET_TARGETS="martlet,RaftTests")
+        self.assertEqual(selected, {name: complete[name] for name in selected})
+        outside_sources = {name for name, target in selected.items() if not target["path"].startswith("Sources/")}
+        self.assertEqual(outside_sources, {"RaftTests", "_MartletTestSupport"})
+        self.assertLessEqual({"martlet", "_MartletBytes", "wire-generator"}, selected.keys())
+        self.assertEqual({"simulate", "MartletStreams"} & selected.keys(), set())

@@ -10,7 +10,6 @@ import subprocess
 import avro.compatibility
 import avro.schema
 import fastavro
-import pytest
 
 from support.clients.swift_client import program
 from support.schemas.avro_generator import Generator, record, slots
@@ -223,7 +222,6 @@ class Differential(AvroCase):
         self.assertEqual(self.decode(parsed('"bytes"'), b"ab")["value"], '"ab"')
 
 
-@pytest.mark.deferrable
 class ManySeeds(Differential):
     rounds = 1000
 
@@ -355,7 +353,6 @@ class HostileInput(AvroCase):
             self.assertEqual([found["kind"] for found in self.compare(writer, reader)], ["TYPE_MISMATCH"])
 
 
-@pytest.mark.deferrable
 class Fuzzing(AvroCase):
     rounds = 400
 

@@ -6,7 +6,6 @@ import random
 import sys
 
 import jsonschema
-import pytest
 
 from support.schemas.json_schema_generator import INTEGER, NUMBER, STRING, random_instance, random_schema, record
 from support.schemas.schema_scenarios import SchemaCase, mutate, schema
@@ -165,7 +164,6 @@ class Compatibility(SchemaCase):
         self.assertGreater(compatible, 40)
 
 
-@pytest.mark.deferrable
 class HostileInput(SchemaCase):
     def test_an_invalid_json_schema_is_rejected_with_an_error_that_names_the_cause(self):
         cases = [

@@ -6,7 +6,6 @@ import os
 import subprocess
 import unittest
 
-import pytest
 from google.protobuf import descriptor_pb2
 
 from support import TEST_PROGRAMS
@@ -14,8 +13,6 @@ from support.clients import java_client
 from support.cluster import Cluster
 from support.schemas.protobuf_rewrites import SCHEMAS, message_option, proto2
 from support.schemas.schema_registry import FAST_GROUPS, Rest, registry_port, wait_until
-
-pytestmark = pytest.mark.deferrable
 
 # The library's normalization changes the meaning of these schemas: it rounds numbers to three decimal places, drops the
 # brackets of an extension, and reorders the constants of an enum although the first constant is the default.

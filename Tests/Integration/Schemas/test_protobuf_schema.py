@@ -7,7 +7,6 @@ import random
 import subprocess
 import tempfile
 
-import pytest
 from google.protobuf import descriptor_pb2, descriptor_pool, json_format, message_factory
 from google.protobuf.descriptor import FieldDescriptor
 
@@ -120,7 +119,6 @@ class AgreementWithProtoc(SchemaCase):
             self.assertEqual(self.parse(decompiled)["canonical"], decompiled)
             self.assertEqual(self.compare(of(text), of(decompiled)), [])
 
-    @pytest.mark.deferrable
     def test_a_mutated_proto_file_is_accepted_if_and_only_if_protoc_accepts_it(self):
         generator = random.Random(2)
         for _ in range(150):
@@ -238,7 +236,6 @@ class Compatibility(SchemaCase):
         self.assertIn("scale 2", self.compare(old, new, severity="warning")[0]["description"])
 
 
-@pytest.mark.deferrable
 class HostileInput(SchemaCase):
     def test_an_invalid_protobuf_schema_is_rejected_with_an_error_that_names_the_cause(self):
         cases = [

@@ -4,15 +4,10 @@ import json
 import os
 import subprocess
 
-import pytest
-
 from support.cluster import BINARY, run
 from support.connect.standalone_worker import TopicReader
 from support.pages import play
 from support.schemas.serde_scenarios import ORDER, ORDER_SCHEMAS, REGISTRY_URL, RegistryCase, as_text
-
-pytestmark = pytest.mark.deferrable
-
 
 TOOLS = {"avro": "avro", "protobuf": "protobuf", "json": "json-schema"}
 # The JSON form of the order in each format, as the tools read and print it.

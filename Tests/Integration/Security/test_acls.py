@@ -2,14 +2,9 @@
 
 import time
 
-import pytest
-
 from support.clients.group_case import RECORDS, GroupCase
 from support.clients.raw_client import RawClient
 from support.cluster import run
-
-pytestmark = pytest.mark.core
-
 
 # The principal of clients on a plaintext listener.
 ANONYMOUS = "User:ANONYMOUS"

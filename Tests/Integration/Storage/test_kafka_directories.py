@@ -11,13 +11,8 @@ import re
 import tarfile
 import unittest
 
-import pytest
-
 from support.cluster import Cluster, run
 from support.cluster_state import RECORDED_SETTINGS, differences, read_recorded_state
-
-pytestmark = pytest.mark.core
-
 
 ARCHIVES = sorted(glob.glob(os.path.join(os.path.dirname(os.path.abspath(__file__)), "KafkaDirectories", "*.tar.xz")))
 

@@ -6,8 +6,6 @@ import re
 import signal
 import unittest
 
-import pytest
-
 from support.clients.swift_client import program
 from support.cluster import ROOT
 from support.pages import BASE, Page, on_our_ports, play
@@ -69,7 +67,6 @@ class Tutorial(Page):
         self.perform(second_line)
         self.stop(application)
 
-    @pytest.mark.deferrable
     def test_the_tutorial_service_confirms_only_orders_that_complete_before_the_timeout(self):
         create, place_orders = self.steps("Confirm orders")
         self.perform(create)

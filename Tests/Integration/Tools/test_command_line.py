@@ -6,16 +6,12 @@ import tempfile
 import time
 import unittest
 
-import pytest
 from confluent_kafka import Consumer, ConsumerGroupTopicPartitions, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from support.cluster import BINARY, Cluster, run
 from support.json_output import document
 from support.security.logins import LoginCluster
-
-pytestmark = pytest.mark.core
-
 
 TIMEOUT = 60
 

@@ -11,13 +11,8 @@ import subprocess
 import time
 import unittest
 
-import pytest
-
 from support.cluster import BINARY, PORT_BASE, Cluster, run
 from support.pages import BASE, Page
-
-pytestmark = pytest.mark.core
-
 
 LIMIT = 60
 # The `config/server.properties` of a Kafka 4 distribution, except for the ports and the log directory.

@@ -5,7 +5,6 @@ import os
 import re
 import unittest
 
-import pytest
 from confluent_kafka import Producer
 
 from support.cluster import Cluster
@@ -93,7 +92,6 @@ class OneBroker(AnyBroker, unittest.TestCase):
         self.assertIn("share group: Empty", found["observations"][0])
 
 
-@pytest.mark.deferrable
 class HostileNames(Explaining, unittest.TestCase):
     """Clients choose group and transactional IDs, and operators paste the remedies that contain them into a shell."""
 
@@ -132,7 +130,6 @@ class HostileNames(Explaining, unittest.TestCase):
             self.assertIn("a?[2J?b", self.tool(*command).stdout)
 
 
-@pytest.mark.deferrable
 class FailedBrokers(Explaining, unittest.TestCase):
     def start(self, **settings):
         self.cluster = Cluster(3, **{**SMALL, **settings})

@@ -9,12 +9,7 @@ import re
 import time
 import unittest
 
-import pytest
-
 from support.cluster import Cluster, run
-
-pytestmark = pytest.mark.deferrable
-
 
 LONG = "x" * 250
 # Each entry is (tool, arguments, expected message). Arguments such as NO-TOPIC and BEYOND stand for JSON files that

@@ -15,8 +15,6 @@ import threading
 import time
 import unittest
 
-import pytest
-
 from support.clients.raw_client import frame, read_frame, sized
 from support.cluster import BINARY, PORT_BASE, ROOT, Cluster, run
 from support.cluster_tools import CLUSTER_TOOLS
@@ -84,7 +82,6 @@ class OnACluster(unittest.TestCase):
         )
         return time.monotonic() - began
 
-    @pytest.mark.deferrable
     def test_client_quota_throttles_only_the_matching_client_id(self):
         topic = self.topic()
         limits = "producer_byte_rate=200000,consumer_byte_rate=200000"
@@ -121,7 +118,6 @@ class OnACluster(unittest.TestCase):
         self.assertEqual(self.tool("configs", "--describe", "--client", "slow", check=True).stdout, "")
         self.assertLess(self.produce_seconds(topic, "slow"), 1.8)
 
-    @pytest.mark.core
     def test_configs_tool_manages_scram_credentials_and_quotas_of_a_user(self):
         def alter(*words, check=True):
             return self.tool("configs", "--alter", *words, check=check)
@@ -159,7 +155,6 @@ class OnACluster(unittest.TestCase):
             "SCRAM credential configs for user-principal 'ann' are SCRAM-SHA-256=iterations=8192\n",
         )
 
-    @pytest.mark.core
     def test_configs_tool_accepts_a_misspelled_broker_setting_with_a_warning(self):
         alter = "configs", "--bootstrap-server", self.cluster.bootstrap, "--alter", "--broker-defaults"
         for change in ("--add-config", "log.retenion.ms=1,num.io.threads=8"), ("--delete-config", "log.retenion.ms"):
@@ -172,7 +167,6 @@ class OnACluster(unittest.TestCase):
             )
         self.assertEqual(run(*alter, "--delete-config", "num.io.threads").stderr, "")
 
-    @pytest.mark.deferrable
     def test_connection_creation_rate_quota_limits_connections_per_ip(self):
         self.tool("configs", "--alter", "--ip", "127.0.0.2", "--add-config", "connection_creation_rate=3", check=True)
         counts = {"127.0.0.2": 0, "127.0.0.3": 0}
@@ -188,7 +182,6 @@ class OnACluster(unittest.TestCase):
         self.assertLess(counts["127.0.0.2"], 8)
         self.assertGreater(counts["127.0.0.2"], 2)
 
-    @pytest.mark.core
     def test_producer_perf_test_writes_records_in_transactions(self):
         topic = self.topic(2)
         output = self.tool(
@@ -236,7 +229,6 @@ class OnACluster(unittest.TestCase):
 
     # Verifiable clients
 
-    @pytest.mark.core
     def test_verifiable_producer_reports_every_acknowledged_record(self):
         topic = self.topic(2)
         reported = events(
@@ -261,7 +253,6 @@ class OnACluster(unittest.TestCase):
         total = reported[-1]
         self.assertEqual((total["sent"], total["acked"], total["target_throughput"]), (300, 300, -1))
 
-    @pytest.mark.core
     def test_verifiable_producer_flushes_and_exits_cleanly_on_sigterm(self):
         process = self.started("verifiable-producer", "--topic", self.topic(), "--throughput", "200")
         for _ in range(5):
@@ -272,7 +263,6 @@ class OnACluster(unittest.TestCase):
         self.assertEqual(total["sent"], total["acked"])
         self.assertEqual(total["target_throughput"], 200)
 
-    @pytest.mark.core
     def test_verifiable_consumer_reports_assignments_records_and_commits(self):
         topic = self.topic()
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "100")
@@ -310,7 +300,6 @@ class OnACluster(unittest.TestCase):
         output = self.tool("consumer-groups", "--describe", "--group", group, "--members", check=False)
         return "has no active members" in output.stdout + output.stderr
 
-    @pytest.mark.core
     def test_verifiable_consumer_leaves_its_group_on_sigterm(self):
         topic = self.topic()
         for turn in range(5):
@@ -322,7 +311,6 @@ class OnACluster(unittest.TestCase):
             self.assertEqual(process.wait(LIMIT), 0)
             self.assertTrue(self.left(group))
 
-    @pytest.mark.core
     def test_console_consumer_leaves_its_group_on_sigint(self):
         topic = self.topic()
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "1")
@@ -334,7 +322,6 @@ class OnACluster(unittest.TestCase):
             self.assertEqual(process.wait(LIMIT), 130)
             self.assertTrue(self.left(group))
 
-    @pytest.mark.core
     def test_console_consumer_commits_only_the_records_it_printed(self):
         topic = self.topic()
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "12")
@@ -364,7 +351,6 @@ class OnACluster(unittest.TestCase):
                 [str(first + index) for index in range(3)],
             )
 
-    @pytest.mark.core
     def test_console_consumer_with_a_pattern_reads_topics_created_later(self):
         name = self.id().split(".")[-1]
         process = self.started(
@@ -385,7 +371,6 @@ class OnACluster(unittest.TestCase):
             self.assertEqual(process.stdout.readline(), f"{topic}\n")
         self.assertEqual(process.wait(LIMIT), 0)
 
-    @pytest.mark.core
     def test_console_producer_sends_the_lines_before_an_invalid_line(self):
         topic = self.topic()
         done = self.tool(
@@ -401,7 +386,6 @@ class OnACluster(unittest.TestCase):
         self.assertIn("line number 3", done.stderr)
         self.assertEqual(self.tool("get-offsets", "--topic", topic).stdout, f"{topic}:0:2\n")
 
-    @pytest.mark.core
     def test_console_producer_flushes_buffered_records_on_sigint(self):
         topic = self.topic()
         intake, typing = os.pipe()
@@ -433,7 +417,6 @@ class OnACluster(unittest.TestCase):
         self.assertEqual(process.wait(LIMIT), 130)
         self.assertEqual(self.tool("get-offsets", "--topic", topic).stdout, f"{topic}:0:2\n")
 
-    @pytest.mark.core
     def test_console_consumer_exits_when_its_output_pipe_closes(self):
         topic = self.topic()
         self.tool("console-producer", "--topic", topic, input="1\n2\n3\n4\n", check=True)
@@ -443,7 +426,6 @@ class OnACluster(unittest.TestCase):
         done = subprocess.run(["bash", "-c", f"{command} | head -n 2"], capture_output=True, text=True, timeout=LIMIT)
         self.assertEqual(done.stdout, "1\n2\n")
 
-    @pytest.mark.core
     def test_e2e_latency_tool_reports_latency(self):
         topic = self.topic(2)
         for name in "e2e-latency", "end-to-end-latency":
@@ -477,7 +459,6 @@ class OnACluster(unittest.TestCase):
 
     # Verify
 
-    @pytest.mark.core
     def test_verify_tool_reports_that_identical_replicas_match(self):
         topic = self.topic(3)
         self.tool("verifiable-producer", "--topic", topic, "--max-messages", "500")
@@ -489,7 +470,6 @@ class OnACluster(unittest.TestCase):
         self.assertIn("agree on offsets 0 to 199", done.stdout)
         self.assertIn("The replicas of all 4 partitions agree.", done.stdout)
 
-    @pytest.mark.core
     def test_verify_tool_fails_for_an_unknown_topic(self):
         done = self.tool("verify", "--topic", "nowhere", check=False)
         self.assertEqual((done.returncode, done.stdout), (1, ""))
@@ -502,13 +482,11 @@ class OnACluster(unittest.TestCase):
         self.assertNotEqual(done.returncode, 1, done.stderr)
         return json.loads(done.stdout)["findings"], done.returncode
 
-    @pytest.mark.core
     def test_doctor_tool_finds_no_problem_on_a_healthy_node(self):
         node = self.cluster.nodes[1]
         found, _ = self.findings("--config", node.config)
         self.assertEqual([f for f in found if f["check"] != "file-limit"], [])
 
-    @pytest.mark.core
     def test_doctor_tool_detects_a_cluster_id_mismatch_and_ports_in_use(self):
         with tempfile.TemporaryDirectory(prefix="martlet-doctor-") as directory:
             node = self.cluster.nodes[1]
@@ -565,7 +543,6 @@ class DroppingProxy(threading.Thread):
                 client.sendall(sized(response))
 
 
-@pytest.mark.core
 class LostResponse(unittest.TestCase):
     def begin(self, api):
         cluster = Cluster(1)
@@ -599,7 +576,6 @@ class LostResponse(unittest.TestCase):
         self.assertEqual((other.returncode, proxy.lost), (1, 1))
 
 
-@pytest.mark.deferrable
 class NodeDown(unittest.TestCase):
     def test_doctor_and_verify_tools_report_a_node_that_is_down(self):
         cluster = Cluster(3)
@@ -756,7 +732,6 @@ WRONG = {
 }
 
 
-@pytest.mark.core
 class ServerStop(unittest.TestCase):
     def test_server_stop_stops_only_the_selected_nodes(self):
         cluster = Cluster(1)
@@ -775,7 +750,6 @@ class ServerStop(unittest.TestCase):
         self.assertEqual(node.process.wait(LIMIT), 0)
 
 
-@pytest.mark.core
 class Installed(unittest.TestCase):
     """Tests the files that `make install` installs for the binary under test."""
 
@@ -836,7 +810,6 @@ class Installed(unittest.TestCase):
             self.assertIn("\\-\\-bootstrap\\-server", file.read())
 
 
-@pytest.mark.core
 class MetadataShell(unittest.TestCase):
     """Tests the metadata shell on the bootstrap snapshot, with piped input and on a terminal."""
 
@@ -927,7 +900,6 @@ class WithoutACluster(unittest.TestCase):
         with open(self.timeout_config, "w") as file:
             file.write("default.api.timeout.ms=700\nrequest.timeout.ms=500\n")
 
-    @pytest.mark.core
     def test_every_tool_listed_by_help_has_test_cases(self):
         output = run("help").stdout
         names = set(re.findall(r"^  ([a-z][a-z0-9-]*) +\S", output, re.MULTILINE))
@@ -963,21 +935,18 @@ class WithoutACluster(unittest.TestCase):
                 self.assertIn("To fix this", error)
                 self.assertLess(seconds, 20)
 
-    @pytest.mark.deferrable
     def test_tools_report_an_unreachable_cluster_in_a_one_line_error(self):
         with socket.socket() as closed:
             # Bind without listening, so that no other process takes the port and connections are refused.
             closed.bind(("127.0.0.1", PORT_BASE + 290))
             self.check_errors(f"127.0.0.1:{PORT_BASE + 290}", "could not connect to")
 
-    @pytest.mark.deferrable
     def test_tools_report_an_unresponsive_cluster_in_a_one_line_error(self):
         with socket.socket() as unresponsive:
             unresponsive.bind(("127.0.0.1", PORT_BASE + 291))
             unresponsive.listen(200)
             self.check_errors(f"127.0.0.1:{PORT_BASE + 291}", "but received no response within")
 
-    @pytest.mark.core
     def test_invalid_command_lines_are_rejected_before_connecting(self):
         nobody = ["--bootstrap-server", f"127.0.0.1:{PORT_BASE + 292}"]
         cluster_tools = {name: words for name, words in WRONG.items() if name in CLUSTER_TOOLS}
@@ -991,7 +960,6 @@ class WithoutACluster(unittest.TestCase):
                     self.assertNotIn("could not connect to", done.stderr)
                     self.assertNotEqual(done.stderr.strip(), "")
 
-    @pytest.mark.core
     def test_storage_format_also_formats_a_separate_metadata_log_directory(self):
         directory = os.path.dirname(self.offsets)
         config = os.path.join(directory, "server.properties")
@@ -1008,7 +976,6 @@ class WithoutACluster(unittest.TestCase):
         shown = run("storage", "info", "-c", config).stdout
         self.assertIn(f"Found log directories:\n  {directory}/data\n  {directory}/metadata\n", shown)
 
-    @pytest.mark.core
     def test_every_tool_supports_help_and_version_flags(self):
         for words in ["--help"], ["--version"]:
             table = {name: words for name in WRONG}

@@ -18,8 +18,6 @@ import unittest
 import urllib.error
 import urllib.request
 
-import pytest
-
 from support.clients import java_client
 from support.clients.raw_client import RawClient, until
 from support.cluster import BINARY, ROOT, Cluster, child_processes, port_is_free, run
@@ -30,7 +28,6 @@ SERVER = ["--bootstrap-server", f"localhost:{BASE}"]
 STARTS = int(os.environ.get("MARTLET_TEST_STARTS", "3"))
 
 
-@pytest.mark.deferrable
 class Playground(Page):
     def printed(self, process, pattern):
         """Waits until the background process has printed `pattern`, and returns the match."""
@@ -202,7 +199,6 @@ class Playground(Page):
         self.assertEqual(cluster_id(), chosen)
 
 
-@pytest.mark.core
 class ClientPort(unittest.TestCase):
     """A broker listens on its client port only when it can serve."""
 
@@ -330,7 +326,6 @@ class FixtureTestCase(Page):
             file.write(text)
 
 
-@pytest.mark.deferrable
 class Fixture(FixtureTestCase):
     """`martlet up --fixture`."""
 
@@ -538,7 +533,6 @@ def test_killed_process_group(kafka_cluster):
 """
 
 
-@pytest.mark.deferrable
 class PytestPlugin(FixtureTestCase):
     def pytest(self, selection=""):
         """Runs pytest with the plug-in, checks that it leaves nothing behind, and returns its exit code and output."""

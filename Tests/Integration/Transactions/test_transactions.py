@@ -4,7 +4,6 @@ import os
 import time
 
 import kafka.protocol.metadata as metadata
-import pytest
 
 from support.clients.group_case import GroupCase
 from support.clients.raw_client import RawClient
@@ -91,7 +90,6 @@ class Transactions(GroupCase):
 
     # librdkafka
 
-    @pytest.mark.core
     def test_read_committed_consumer_sees_committed_but_not_aborted_transactions(self):
         producer = self.producer()
         kept, dropped = [f"kept-{n}" for n in range(30)], [f"dropped-{n}" for n in range(30)]
@@ -105,7 +103,6 @@ class Transactions(GroupCase):
         self.settled(kept)
         self.assertEqual(self.everything("read_uncommitted"), sorted(kept + dropped))
 
-    @pytest.mark.core
     def test_read_committed_consumer_does_not_see_an_open_transaction(self):
         producer = self.producer()
         producer.begin_transaction()
@@ -115,7 +112,6 @@ class Transactions(GroupCase):
         producer.commit_transaction(30)
         self.settled(["one", "two", "three"])
 
-    @pytest.mark.core
     def test_offsets_commit_atomically_with_the_transaction(self):
         """Each input record is copied exactly once, although every third transaction is aborted."""
         from confluent_kafka import Producer, TopicPartition
@@ -149,7 +145,6 @@ class Transactions(GroupCase):
         self.assertGreater(turn, 3)
         self.settled(wanted, target)
 
-    @pytest.mark.core
     def test_zombie_producer_is_fenced_by_a_new_producer_with_the_same_transactional_id(self):
         from confluent_kafka import KafkaException
 
@@ -188,7 +183,6 @@ class Transactions(GroupCase):
         rows = [[cell.strip() for cell in line.split("\t")] for line in lines]
         return [dict(zip(rows[0], row)) for row in rows[1:]]
 
-    @pytest.mark.core
     def test_transactions_tool_lists_describes_and_aborts_transactions(self):
         producer = self.producer()
         producer.begin_transaction()
@@ -216,7 +210,6 @@ class Transactions(GroupCase):
 
     # kafka-python
 
-    @pytest.mark.core
     def test_kafka_python_commits_and_aborts_transactions(self):
         from kafka import KafkaProducer
 
@@ -274,7 +267,6 @@ class Transactions(GroupCase):
     def test_transactions_stay_atomic_when_coordinators_are_killed(self):
         self.run_with_kills(lambda: self.coordinator_of(self.name))
 
-    @pytest.mark.core
     def test_committed_transaction_is_readable_after_all_nodes_are_killed_and_restarted(self):
         """No records are written after the restart, so no write advances the high watermarks."""
         producer = self.producer()

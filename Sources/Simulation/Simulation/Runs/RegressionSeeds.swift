@@ -1,4 +1,4 @@
-/// Seeds that failed in the past, each with the bug that it found. They are rerun for every change.
+/// Seeds that failed in the past, each with the bug that it found. `make test-all` reruns them.
 ///
 /// Changing how the simulator generates random numbers changes the histories of these seeds. For that reason, a bug
 /// that can be reproduced in a single state machine also has a unit test there.
