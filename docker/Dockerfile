@@ -6,16 +6,18 @@
 ARG BUILD_IMAGE=swift:6.3.1-bookworm
 ARG BASE_IMAGE=debian:bookworm-slim
 
+# The pages of the modules are emptied, so that a change to a page does not repeat the compilation.
+FROM ${BUILD_IMAGE} AS sources
+COPY Sources /src/Sources
+RUN find /src/Sources -name '*.md' -exec truncate --size 0 {} +
+
 FROM ${BUILD_IMAGE} AS build
 ARG PROFILE=quick
 WORKDIR /src
 # The pattern matches docker/.binary only while `make docker-image` provides a compiled binary there.
 COPY Makefile Package.swift docker/.binar[y] ./
-COPY Sources Sources
-# The package manager requires the directories of the test and example targets, but does not compile them.
-COPY Tests Tests
-COPY docs/examples/streams docs/examples/streams
-COPY docs/examples/connect-worker/CounterWorker docs/examples/connect-worker/CounterWorker
+COPY Tests/Runner/install-packages Tests/Runner/swift-build Tests/Runner/build_progress.py Tests/Runner/
+COPY --from=sources /src/Sources Sources
 RUN if [ ! -x martlet ]; then \
       case "$PROFILE" in \
         quick) target=quick ;; \
