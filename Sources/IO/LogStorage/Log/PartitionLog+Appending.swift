@@ -70,7 +70,7 @@ extension PartitionLog {
         return try write(bytes[0..<whole], headers, endAfterGap: endAfterGap, now: now)
     }
 
-    private func checkedHeaders(
+    func checkedHeaders(
         _ bytes: SharedBytes
     ) throws(LogError) -> [RecordBatchHeader] {
         var headers: [RecordBatchHeader] = []

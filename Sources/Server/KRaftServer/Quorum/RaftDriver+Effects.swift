@@ -182,7 +182,7 @@ extension RaftDriver {
             _ = try store.withReserve { () throws(LogError) in
                 // A first attempt may have written some batches before a segment roll. Remove them to avoid duplicates.
                 if log.logEndOffset > end { try log.truncate(to: end, now: now) }
-                return try log.append(replicated: bytes, now: now)
+                return try log.appendAfterSavingEpochs(replicated: bytes, now: now)
             }
         } catch {
             if error.isNoSpace, log.logEndOffset > end { try log.truncate(to: end, now: now) }
