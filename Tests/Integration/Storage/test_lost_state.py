@@ -121,7 +121,7 @@ class Quorum(MissingSegmentsCase):
         self.assertIn("orders", self.admin("topics", "--list").stdout)
 
         # The rules for new voters apply until the voter has caught up with a leader.
-        marker = os.path.join(data(first), ".martlet_new_voter")
+        marker = os.path.join(data(first), "martlet_new_voter")
         for node in first, second, third:
             node.kill()
         os.remove(os.path.join(metadata, "quorum-state"))

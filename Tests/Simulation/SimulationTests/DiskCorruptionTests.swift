@@ -339,7 +339,7 @@ struct DiskCorruptionTests {
         #expect(becomesEqual(metadataSegment, on: node, and: controller, in: fixture))
         // The lost records may exist on only one other voter, so the node votes again only after it has caught up.
         let hasAll = fixture.cluster.time.advance(atMost: .seconds(5)) {
-            !node.disk.paths.contains("/data/.martlet_forgotten")
+            !node.disk.paths.contains("/data/martlet_forgotten")
         }
         #expect(hasAll)
         let logLines = fixture.cluster.timeline.last(.max) { line in

@@ -1,11 +1,25 @@
-/// The names of the empty files in the metadata log directory that restrict a controller's part in elections. Apache
-/// Kafka ignores these files.
+public import Ports
+
+/// The names of the empty files that restrict a controller's part in elections. Apache Kafka ignores these files.
+///
+/// A marker whose loss would let the controller vote is not a hidden file, because `cp -a old/* new/` skips the hidden
+/// files of a log directory.
 public enum QuorumMarkerName {
     /// The controller is known to have lost metadata records, and has not caught up with a leader yet.
-    public static let dataLoss = ".martlet_forgotten"
+    public static let dataLoss = "martlet_forgotten"
     /// The controller started with an empty metadata log, and has not caught up with a leader yet.
-    public static let newVoter = ".martlet_new_voter"
+    public static let newVoter = "martlet_new_voter"
     /// `martlet restore` has written the node's partition logs, so their presence does not mean that the node has lost
-    /// its metadata.
+    /// its metadata. This file is inside the metadata log's own directory.
     public static let restored = ".martlet_restored"
+
+    /// Durably gives the hidden markers of an earlier Martlet version their current names. Blocks on disk I/O.
+    public static func renameHiddenMarkers(in directory: String, on fileSystem: any FileSystem)
+        throws(FileError)
+    {
+        for name in [dataLoss, newVoter] where fileSystem.exists("\(directory)/.\(name)") {
+            try fileSystem.rename("\(directory)/.\(name)", to: "\(directory)/\(name)")
+            try fileSystem.syncDirectory(directory)
+        }
+    }
 }

@@ -1,7 +1,7 @@
 internal import LogStorage
 internal import Ports
 
-/// The marker file `.martlet_forgotten`, which records that a controller lost part or all of its metadata log and has
+/// The marker file `martlet_forgotten`, which records that a controller lost part or all of its metadata log and has
 /// not caught up yet. While this empty file exists, the controller neither votes nor becomes a candidate.
 package struct DataLossMarker: Sendable {
     private static let name = QuorumMarkerName.dataLoss

@@ -1,7 +1,7 @@
 internal import LogStorage
 internal import Ports
 
-/// The marker file `.martlet_new_voter`, which records that a controller started with an empty metadata log and has not
+/// The marker file `martlet_new_voter`, which records that a controller started with an empty metadata log and has not
 /// caught up with a leader yet. The file keeps the election rules for new voters in force when a controller restarts
 /// with only a part of the log (decision 0146).
 struct NewVoterMarker: Sendable {

@@ -2,12 +2,12 @@ package import Model
 package import Ports
 
 /// An empty marker file in the directory that a replica has moved out of. Its name records the destination:
-/// `.martlet_moved.<topic id>.<partition>.<directory id>`. It is deleted once the controller has recorded the move.
+/// `martlet_moved.<topic id>.<partition>.<directory id>`. It is deleted once the controller has recorded the move.
 ///
 /// Without it, a node that starts with the new directory offline would create an empty log in the old one, where the
-/// controller still considers the replica in sync.
+/// controller still considers the replica in sync. The file is not hidden, so that `cp -a old/* new/` copies it.
 package struct ReplicaMoveMarker: Hashable, Sendable {
-    private static let prefix = ".martlet_moved"
+    private static let prefix = "martlet_moved"
 
     package let key: PartitionKey
     /// The directory that now holds the log.
@@ -21,10 +21,10 @@ package struct ReplicaMoveMarker: Hashable, Sendable {
         self.sourcePath = sourcePath
     }
 
-    /// Parses a marker's file name. Returns nil for any other file.
+    /// Parses a marker's file name, which starts with a dot in earlier Martlet versions. Returns nil for other files.
     package init?(fileName: String, in sourcePath: String) {
         let parts = fileName.split(separator: ".")
-        guard parts.count == 4, fileName.hasPrefix(Self.prefix + "."),
+        guard parts.count == 4, parts[0] == Self.prefix,
             let topic = UUID(String(parts[1])), let partition = Int32(parts[2]),
             let target = UUID(String(parts[3]))
         else { return nil }
@@ -33,7 +33,6 @@ package struct ReplicaMoveMarker: Hashable, Sendable {
     }
 
     private var name: String { "\(Self.prefix).\(key.topicID).\(key.partition).\(target)" }
-    private var path: String { "\(sourcePath)/\(name)" }
 
     /// Creates the marker file. Blocks on disk I/O.
     package func write(on fileSystem: any FileSystem) throws(FileError) {
@@ -42,7 +41,9 @@ package struct ReplicaMoveMarker: Hashable, Sendable {
 
     /// Deletes the replica move marker file without an fsync. If it reappears after a power loss, it is deleted again.
     package func remove(on fileSystem: any FileSystem) throws(FileError) {
-        guard fileSystem.exists(path) else { return }
-        try fileSystem.remove(path)
+        for path in ["\(sourcePath)/\(name)", "\(sourcePath)/.\(name)"]
+        where fileSystem.exists(path) {
+            try fileSystem.remove(path)
+        }
     }
 }
