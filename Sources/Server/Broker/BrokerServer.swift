@@ -22,7 +22,7 @@ public import TieredStorage
 ///
 /// At startup the node checks and locks its directories, binds its listeners, and opens its logs, recovering them after
 /// an unclean shutdown. It listens for clients once it is unfenced and has applied that change to its metadata. At
-/// shutdown it transfers leadership, closes the logs, and writes the clean shutdown marker last.
+/// shutdown it transfers leadership, closes the logs, writes the clean shutdown marker, and removes the guards last.
 public final class BrokerServer: Sendable {
     let node: Node
     let shards: [LoopBound<Shard>]

@@ -405,6 +405,11 @@ struct RecoveryPropertyTests {
             history.test.saved.replayedJournals = Set(replayed)
             try history.open(history.test.saved)
             #expect(history.log.health.isIncomplete == isIncomplete)
+            // The next startup finds a new journal, so only the manifest shows the loss.
+            history.system.crash(keepEverything: false)
+            history.test.saved.replayedJournals = [own, other]
+            try history.open(history.test.saved)
+            #expect((history.log.loss?.isJournalLost == true) == isIncomplete)
         }
     }
 

@@ -345,7 +345,7 @@ class JournalPowerLoss(unittest.TestCase):
         self.wait_for_journaled_commits(load)
         load.stop()
         self.lose_power()
-        os.remove(os.path.join(self.disk.directory, ".martlet_journal"))
+        os.remove(os.path.join(self.disk.directory, "martlet.journal"))
         self.assertEqual(self.journal_findings(), ["error"])
         refused = run("storage", "replay-journal", "-c", self.node.config, check=False)
         self.assertEqual(refused.returncode, 1)

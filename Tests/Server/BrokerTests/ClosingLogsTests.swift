@@ -30,6 +30,7 @@ struct ClosingLogsTests {
         try disk.syncDirectory("/")
         flusher = VirtualFlusher(loop, disk)
         directory = try LogDirectory("/data", on: disk)
+        try directory.createGuard(salt: 1)
         let handle = LogDirectoryHandle(
             id: DirectoryID(UUID(high: 1, low: 2)), path: "/data", flusher: flusher,
             background: flusher)
@@ -70,12 +71,39 @@ struct ClosingLogsTests {
         #expect(count == 0)
     }
 
+    @Test(arguments: OffsetCheckpoint.Kind.allCases.map(\.rawValue) + [CleanShutdownFile.name])
+    func `a shutdown keeps the guard if it cannot write a file that Kafka reads`(name: String) {
+        disk.fault = { _, path in path.contains(name) ? .failed : nil }
+        stop()
+        #expect(directory.kafkaGuard.exists)
+    }
+
+    @Test func `a clean shutdown keeps the guard of a directory with an incomplete log`() throws {
+        try shard.replicaManager.partitionsInOrder[3].log.markUnreliable(from: 0)
+        stop()
+        #expect(try directory.cleanShutdown() != nil && directory.kafkaGuard.exists)
+    }
+
+    @Test(arguments: [
+        ("orders-0.\(String(repeating: "0", count: 32))-future", false),
+        ("other-0.\(String(repeating: "0", count: 32))-future", true), ("other-0", true),
+    ])
+    func
+        `a clean shutdown keeps the guard beside an unopened log, unless it can delete that log as a copy`(
+            name: String, isKept: Bool
+        ) throws
+    {
+        try disk.createDirectory("/data/\(name)", withParents: false)
+        stop()
+        #expect([directory.kafkaGuard.exists, disk.exists("/data/\(name)")] == [isKept, isKept])
+    }
+
     @Test func `the clean shutdown marker is written once all logs are durable`() throws {
         stop()
         disk.crash()
         let contents = try directory.takeContents()
         #expect(contents.cleanShutdown?.brokerEpoch == 5)
-        #expect(contents.logs.count == Int(Self.count))
+        #expect(contents.logs.count == Int(Self.count) && !directory.kafkaGuard.exists)
         for (name, path) in contents.logs {
             let log = try PartitionLog.open(
                 name, topicID: nil, in: path, history: contents.checkpointState(of: name), on: disk,

@@ -62,6 +62,13 @@ struct LogLoadingTests {
         #expect(try start().previousRun.epoch == .none)
     }
 
+    @Test func `a startup durably guards every log directory`() throws {
+        try disk.syncDirectory("/")
+        _ = try start()
+        disk.crash()
+        #expect(directories.allSatisfy { $0.directory.kafkaGuard.exists })
+    }
+
     @Test func `a restart reports the previous broker epoch if a log was moved manually`() throws {
         try disk.createDirectory("/other/orders-0", withParents: false)
         #expect(try start().previousRun.epoch == 5)
@@ -151,6 +158,7 @@ struct LogLoadingTests {
         #expect(try start().errorMessage == nil)
         #expect(shard.replicaManager.partitions[key]?.directory === directories[0].handle)
         let names = try disk.list("/other").filter(\.isDirectory).map(\.name)
+            .filter { $0 != KafkaGuard.name }
         #expect(names.count == 1)
         #expect(names.allSatisfy { $0.hasPrefix("events-0.") && $0.hasSuffix("-stray") })
     }

@@ -143,11 +143,13 @@ private let damagedLogs: [PlannerCase] = [
     PlannerCase("a damaged journal", []) {
         $0.evidence.lostEnd = .zero
         $0.expectLoss(provenEnd: 30)
+        $0.expected.loss?.isJournalLost = true
     },
     PlannerCase("a log that was moved away from its journal", [.journalNotReplayed]) {
         $0.evidence.manifest?.head.journalDirectory = directory
         $0.evidence.replayedJournals = []
         $0.expectLoss(provenEnd: 30)
+        $0.expected.loss?.isJournalLost = true
     },
     PlannerCase("a lost segment of the metadata log", [.missingRangeCut, .endLost]) {
         ($0.evidence.policy, $0.sizes[10]) = (.endAtAnyDamage, nil)

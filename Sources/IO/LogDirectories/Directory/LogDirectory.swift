@@ -9,7 +9,9 @@ public final class LogDirectory: Sendable {
     /// The name of the file in which a broker stores its registration.
     public static let registrationFileName = ".martlet_registration"
     /// The name of the directory's journal.
-    static let journalFileName = ".martlet_journal"
+    static let journalFileName = "martlet.journal"
+    /// The name that the journal had in earlier Martlet versions.
+    static let hiddenJournalFileName = ".martlet_journal"
 
     public let path: String
     public let fileSystem: any FileSystem
@@ -22,6 +24,8 @@ public final class LogDirectory: Sendable {
         self.fileSystem = fileSystem
         lock = try onDisk { () throws(FileError) in try fileSystem.lock(path) }
     }
+
+    public var kafkaGuard: KafkaGuard { KafkaGuard(in: path, on: fileSystem) }
 
     /// Releases the directory lock.
     public func release() { lock.release() }
@@ -111,6 +115,8 @@ public final class LogDirectory: Sendable {
         public var ignored: [String] = []
         /// The sorted names of the regular files in the log directory.
         public var files: [String] = []
+        /// True if the directory has a guard or a journal. Every Martlet version that creates them writes manifests.
+        var wasUsedByMartlet = false
         /// The clean shutdown marker with its broker epoch, or nil after an unclean shutdown.
         public var cleanShutdown: CleanShutdownFile.Marker?
         public var recoveryPoints: [TopicPartition: Offset] = [:]
@@ -149,6 +155,12 @@ public final class LogDirectory: Sendable {
             }.sorted()
         }
 
+        /// Returns true if the log has never been synced. The first sync makes the topic ID durable. If the recovery
+        /// point shows a sync, a missing topic ID means that its file was corrupted later.
+        public func wasNeverSynced(_ partition: TopicPartition) -> Bool {
+            !areRecoveryPointsLost && recoveryPoints[partition, default: .zero] == .zero
+        }
+
         /// Returns the checkpointed state for opening one log. A corrupt log start offset checkpoint is treated like a
         /// missing entry, so the log then starts at its first segment.
         public func checkpointState(of partition: TopicPartition) -> LogCheckpointState {
@@ -160,9 +172,7 @@ public final class LogDirectory: Sendable {
             // An empty file also lacks Martlet's checksum, but it is no evidence that Kafka has run.
             checkpointState.wasUsedByKafka =
                 wasWrittenByKafka || areHighWatermarksFromKafka && !highWatermarks.isEmpty
-            // Every version that keeps a journal also writes manifests.
-            checkpointState.expectsManifest =
-                !checkpointState.wasUsedByKafka && files.contains(LogDirectory.journalFileName)
+            checkpointState.expectsManifest = wasUsedByMartlet && !checkpointState.wasUsedByKafka
             return checkpointState
         }
     }
@@ -196,7 +206,24 @@ public final class LogDirectory: Sendable {
 
     /// Reads everything needed to open the logs, and removes the clean shutdown marker so that a later crash is
     /// detected.
-    public func takeContents() throws(LogError) -> Contents {
+    ///
+    /// - Parameter prepare: Runs after the reading, while the marker still exists.
+    public func takeContents(after prepare: () throws(LogError) -> Void = {}) throws(LogError)
+        -> Contents
+    {
+        let contents = try readContents()
+        try prepare()
+        try removeCleanShutdownMarker()
+        return contents
+    }
+
+    /// Durably removes the clean shutdown marker, if it exists.
+    package func removeCleanShutdownMarker() throws(LogError) {
+        _ = try CleanShutdownFile(in: path, on: fileSystem).take()
+    }
+
+    /// Reads everything needed to open the logs, and changes nothing.
+    package func readContents() throws(LogError) -> Contents {
         var contents = Contents()
         for entry in try onDisk({ () throws(FileError) in try fileSystem.list(path) }) {
             guard entry.isDirectory else {
@@ -210,9 +237,16 @@ public final class LogDirectory: Sendable {
             case .metadata: break
             case .future(let partition, _): contents.futures.append((partition, full))
             case .stray, .other:
-                if entry.name != LogDirectoryName.setAsideStore { contents.ignored.append(full) }
+                guard ![LogDirectoryName.setAsideStore, KafkaGuard.name].contains(entry.name) else {
+                    continue
+                }
+                contents.ignored.append(full)
             }
         }
+        contents.wasUsedByMartlet =
+            kafkaGuard.exists
+            || [Self.journalFileName, Self.hiddenJournalFileName].contains(
+                where: contents.files.contains)
         contents.files.sort()
         contents.futures.sort { $0.partition < $1.partition }
         contents.logs.sort { $0.partition < $1.partition }
@@ -225,7 +259,7 @@ public final class LogDirectory: Sendable {
         (contents.highWatermarks, contents.areHighWatermarksFromKafka) = try read(
             .highWatermark, &contents.checkpointErrors)
         contents.cleanerOffsets = try read(.cleaner, &contents.checkpointErrors).offsets
-        contents.cleanShutdown = try CleanShutdownFile(in: path, on: fileSystem).take()
+        contents.cleanShutdown = try cleanShutdown()
         return contents
     }
 

@@ -113,13 +113,13 @@ public final class Journal: Sendable {
     /// Releases the groups of the previous process, and creates the file if it is missing. The caller must have
     /// replayed those groups and synced the segments. Blocks on disk I/O.
     ///
-    /// - Parameter capacity: The size of the ring in bytes. If it is too small, the journal stays disabled.
+    /// - Parameter capacity: The size of the ring in bytes. If it is too small, the journal stays disabled, and the
+    ///   file has only a header.
     /// - Parameter memoryBytes: The memory budget for the pending commits.
     public func open(capacity: Int, memoryBytes: Int, salt: UInt32) throws(LogError) {
         precondition(!isOpen, "a journal must be opened only once")
         let header = JournalHeader(salt: salt, capacity: capacity)
-        let mode = header.capacity > 0 ? OpenMode.create : .readWrite
-        guard var file = try JournalFile(in: directory, mode, on: fileSystem) else { return }
+        guard var file = try JournalFile(in: directory, .create, on: fileSystem) else { return }
         try onDisk { () throws(FileError) in try file.reset(to: header, on: fileSystem) }
         guard header.capacity > 0 else { return }
         protected.withLock { protected in

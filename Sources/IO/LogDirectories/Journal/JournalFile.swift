@@ -3,7 +3,7 @@ public import Journaling
 public import Model
 public import Ports
 
-/// The file `.martlet_journal` of a log directory: a header in a protected block, followed by a ring buffer of groups.
+/// The file `martlet.journal` of a log directory: a header in a protected block, followed by a ring buffer of groups.
 /// All methods block on disk I/O.
 public struct JournalFile: Sendable {
     public static let name = LogDirectory.journalFileName
@@ -22,7 +22,7 @@ public struct JournalFile: Sendable {
     init?(in directory: String, _ mode: OpenMode, on fileSystem: any FileSystem)
         throws(LogError)
     {
-        let path = PathName.join(directory, Self.name)
+        let path = Self.path(in: directory, on: fileSystem)
         guard mode == .create || fileSystem.exists(path) else { return nil }
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, mode) }
         self.file = file
@@ -46,33 +46,83 @@ public struct JournalFile: Sendable {
         ProtectedBlock.decode(bytes).flatMap { JournalHeader(decoding: $0.payload.suffix(from: 1)) }
     }
 
-    /// Returns true if the registration file of `directory` shows that the previous process used a journal.
-    static func isExpected(in directory: String, on fileSystem: any FileSystem) throws(LogError)
-        -> Bool
+    /// Returns true if an earlier Martlet version has left its journal, which is a hidden file.
+    static func isHidden(in directory: String, on fileSystem: any FileSystem) -> Bool {
+        fileSystem.exists(PathName.join(directory, LogDirectory.hiddenJournalFileName))
+    }
+
+    private static func path(in directory: String, on fileSystem: any FileSystem) -> String {
+        let isHidden = isHidden(in: directory, on: fileSystem)
+        return PathName.join(directory, isHidden ? LogDirectory.hiddenJournalFileName : name)
+    }
+
+    /// Durably gives a hidden journal the visible name. If both files exist, an earlier Martlet version has run since
+    /// the visible journal was last used, so only the hidden journal has valid entries.
+    static func renameIfHidden(in directory: String, on fileSystem: any FileSystem) throws(LogError)
+    {
+        guard isHidden(in: directory, on: fileSystem) else { return }
+        try onDisk { () throws(FileError) in
+            try fileSystem.rename(
+                path(in: directory, on: fileSystem), to: PathName.join(directory, name))
+        }
+        try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory) }
+    }
+
+    /// Returns whether the previous process used a journal, according to the registration file of `directory`. Returns
+    /// nil if that file is missing or has no broker epoch.
+    static func wasUsed(in directory: String, on fileSystem: any FileSystem) throws(LogError)
+        -> Bool?
     {
         let path = PathName.join(directory, LogDirectory.registrationFileName)
-        guard fileSystem.exists(path) else { return false }
+        guard fileSystem.exists(path) else { return nil }
         let start = try onDisk { () throws(FileError) in
             try fileSystem.open(path, .read).read(at: 0, count: 64)
         }
-        let line = start.array.prefix { $0 != UInt8(ascii: "\n") }
-        return line.reversed().starts(with: registrationSuffix.utf8.reversed())
+        let line = String(decoding: start.array.prefix { $0 != UInt8(ascii: "\n") }, as: UTF8.self)
+        if line.hasSuffix(registrationSuffix) { return true }
+        return Int64(line) == nil ? nil : false
+    }
+
+    enum Status {
+        /// The file is missing or corrupt, and has no readable live entry.
+        case missingOrCorrupt
+        case empty
+        case hasLiveEntries
+    }
+
+    static func status(in directory: String, on fileSystem: any FileSystem) throws(LogError)
+        -> Status
+    {
+        guard let journal = try JournalFile(in: directory, .read, on: fileSystem),
+            journal.header != nil
+        else { return .missingOrCorrupt }
+        var hasEntries = false
+        let isDamaged = try journal.forEachGroup { hasEntries = hasEntries || !$0.isEmpty }
+        if hasEntries { return .hasLiveEntries }
+        return isDamaged ? .missingOrCorrupt : .empty
+    }
+
+    /// Returns true if `directory` has a journal with a valid header.
+    public static func hasHeader(in directory: String, on fileSystem: any FileSystem)
+        throws(LogError) -> Bool
+    {
+        try JournalFile(in: directory, .read, on: fileSystem)?.header != nil
     }
 
     /// Returns the time of the last write to the journal of `directory`, or nil if the directory has no journal.
     public static func modificationTime(in directory: String, on fileSystem: any FileSystem)
         throws(LogError) -> Timestamp?
     {
-        let path = PathName.join(directory, name)
+        let path = path(in: directory, on: fileSystem)
         guard fileSystem.exists(path) else { return nil }
         return try onDisk { () throws(FileError) in try fileSystem.modificationTime(path) }
     }
 
-    /// Empties the journal of a stopped node, if the journal exists. The entries must have been replayed and synced.
+    /// Empties a journal that is not open, or creates an empty journal. The entries must have been replayed and synced.
     public static func releaseAllGroups(
         in directory: String, salt: UInt32, on fileSystem: any FileSystem
     ) throws(LogError) {
-        guard var file = try JournalFile(in: directory, .readWrite, on: fileSystem) else { return }
+        guard var file = try JournalFile(in: directory, .create, on: fileSystem) else { return }
         let empty = JournalHeader(salt: salt, capacity: 0)
         try onDisk { () throws(FileError) in try file.reset(to: empty, on: fileSystem) }
     }

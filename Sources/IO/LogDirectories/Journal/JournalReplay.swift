@@ -34,6 +34,8 @@ public struct JournalReplay: Sendable {
     private let fileSystem: any FileSystem
     /// True if the journal has lost entries, so that every log of the directory may lack acknowledged records.
     public private(set) var isDamaged = false
+    /// True if the journal's file or its header is missing.
+    public private(set) var isMissing = false
     /// The offset after the last replayed batch, by the path of the log.
     public private(set) var durableEnds: [String: Offset] = [:]
     /// The logs in which replay has found batches that the segments lacked.
@@ -56,7 +58,8 @@ public struct JournalReplay: Sendable {
         self.fileSystem = fileSystem
         let journal = try JournalFile(in: directory, isDryRun ? .read : .readWrite, on: fileSystem)
         guard let journal, journal.header != nil else {
-            isDamaged = try JournalFile.isExpected(in: directory, on: fileSystem)
+            isMissing = true
+            isDamaged = try JournalFile.wasUsed(in: directory, on: fileSystem) == true
             return
         }
         // After a kill -9, the newest group may be only in the page cache. Sync that group, so that a second replay

@@ -19,6 +19,8 @@ public enum SetAsideReason: String, Hashable, Sendable, CaseIterable {
     case corruption
     /// The log, or its end, was missing at startup.
     case missingFiles = "missing-files"
+    /// The log's journal was missing or corrupt at startup, so the log may lack its newest records.
+    case missingJournal = "missing-journal"
 }
 
 /// The description of one set-aside log or part of a log, as stored in the entry's `entry.properties` file.

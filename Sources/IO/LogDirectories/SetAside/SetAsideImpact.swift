@@ -1,6 +1,6 @@
 /// The node's assessment of whether the records of a set-aside entry were committed.
 public enum SetAsideImpact: String, Hashable, Sendable, CaseIterable {
-    /// The records' files were missing at startup, and the replica became the leader without them. The entry has no
+    /// The records' files or their journal were missing at startup, and the replica became the leader. The entry has no
     /// records, and exists only to report the loss.
     case lost
     /// There is evidence that the records were committed, or an unclean election may have discarded committed records.

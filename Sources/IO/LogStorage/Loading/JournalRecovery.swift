@@ -83,6 +83,9 @@ public struct JournalRecovery: Sendable {
         }
     }
 
+    /// True if the journal exists and is undamaged. Otherwise, each log whose manifest names it is incomplete.
+    public var isReplayed: Bool { !replay.isMissing && !replay.isDamaged }
+
     /// The partitions whose segments lacked batches that the journal has.
     public var restoredLogs: [TopicPartition] { replay.restoredLogs }
 

@@ -9,6 +9,8 @@ package final class CheckpointOffsetCollector {
         var offsets: Offsets = [:]
         /// Directories in which a log could not be closed.
         var failed: Set<DirectoryID> = []
+        /// The closed logs that keep each directory from being ready for Apache Kafka.
+        var obstacles: [DirectoryID: [HandOverObstacle]] = [:]
     }
 
     private var missing: Int
@@ -20,7 +22,11 @@ package final class CheckpointOffsetCollector {
         self.finish = finish
     }
 
-    func add(_ offsets: Offsets, _ failed: Set<DirectoryID>) {
+    func add(
+        _ offsets: Offsets, _ failed: Set<DirectoryID>,
+        obstacles: [DirectoryID: [HandOverObstacle]] = [:]
+    ) {
+        result.obstacles.merge(obstacles, uniquingKeysWith: +)
         for (kind, byDirectory) in offsets {
             for (id, map) in byDirectory {
                 result.offsets[kind, default: [:]][id, default: [:]].merge(map) { _, new in new }

@@ -105,6 +105,12 @@ package final class LogDirectoryHandle: Sendable {
         set { storedReserve.withLock { $0 = newValue } }
     }
 
+    /// Runs a write without which the node cannot start. On a full disk, the write uses the disk reserve.
+    func withReserve(_ write: () throws(LogError) -> Void) throws(LogError) {
+        guard let reserve else { return try write() }
+        try reserve.withFallback(write)
+    }
+
     /// Marks the directory as full. Returns true if it was not full before.
     @discardableResult
     package func markFull() -> Bool { !full.exchange(true, ordering: .acquiringAndReleasing) }
@@ -227,10 +233,24 @@ package final class LogDirectoryHandle: Sendable {
                     node.configuration.settings.int("log.journal.bytes"),
                     Int(diskBytes / Self.diskToJournalRatio)),
                 memoryBytes: node.journalMemoryBytes,
-                salt: UInt32(truncatingIfNeeded: node.world.entropy.next()))
+                salt: node.newJournalSalt())
         } catch {
             guard error.isNoSpace else { throw error }
             if markFull() { node.log.error("diskFull", ["directory": path, "cause": error]) }
+            // The manifests will name this journal, so the next startup would treat a missing file as a loss.
+            guard try !JournalFile.hasHeader(in: path, on: node.world.fileSystem) else { return }
+            try withReserve { () throws(LogError) in try emptyClosedJournal(node) }
         }
     }
+
+    /// Empties or creates the journal's file if the journal is not open. Blocks on disk I/O.
+    func emptyClosedJournal(_ node: Node) throws(LogError) {
+        guard journal?.isOpen == false else { return }
+        try JournalFile.releaseAllGroups(
+            in: path, salt: node.newJournalSalt(), on: node.world.fileSystem)
+    }
+}
+
+extension Node {
+    func newJournalSalt() -> UInt32 { UInt32(truncatingIfNeeded: world.entropy.next()) }
 }

@@ -32,6 +32,8 @@ package protocol LogMaintainer: AnyObject, SendableMetatype {
     /// Closes every log, then calls `done` with the offsets to checkpoint and the directories in which a log failed to
     /// close.
     func closeLogs(_ done: @escaping (CheckpointOffsetCollector.Offsets, Set<DirectoryID>) -> Void)
+    /// The incomplete and the damaged logs, by directory. Apache Kafka must not start on these logs.
+    var handOverObstacles: [DirectoryID: [HandOverObstacle]] { get }
 }
 
 /// A maintenance pass over all logs, which processes a few logs per loop iteration.

@@ -9,6 +9,13 @@ package import Telemetry
 package struct LockedLogDirectory: Sendable {
     package let directory: LogDirectory
     package let handle: LogDirectoryHandle
+
+    /// Keeps Apache Kafka from starting on the directory (decision 0508). Blocks on disk I/O.
+    package func createGuard(_ node: Node) throws(LogError) {
+        try handle.withReserve { () throws(LogError) in
+            try directory.createGuard(salt: node.newJournalSalt())
+        }
+    }
 }
 
 /// The node's directories after they have been locked and validated, but before anything in them is modified. Other

@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Health
 internal import LogStorage
 package import Model
 package import Ports
@@ -312,8 +313,8 @@ package final class LogMaintenanceScheduler {
 
     // MARK: Shutdown
 
-    /// Closes all logs, empties the journals, writes the checkpoint files, and finally writes the clean shutdown
-    /// marker.
+    /// Closes all logs, empties the journals, writes the checkpoint files and the clean shutdown marker, and finally
+    /// removes the guards (decision 0508).
     package func closeLogs(epoch: BrokerEpoch, _ done: @escaping @Sendable () -> Void) {
         isStopped = true
         // If the logs are still loading, leave them as after a crash, without checkpoints or a clean shutdown marker.
@@ -330,7 +331,8 @@ package final class LogMaintenanceScheduler {
         for shard in shards {
             shard.post { shard in
                 shard.closeLogs { offsets, failedDirectories in
-                    bound.run { $0.add(offsets, failedDirectories) }
+                    let obstacles = shard.handOverObstacles
+                    bound.run { $0.add(offsets, failedDirectories, obstacles: obstacles) }
                 }
             }
         }
@@ -340,7 +342,7 @@ package final class LogMaintenanceScheduler {
         _ epoch: BrokerEpoch, _ result: CheckpointOffsetCollector.Result,
         _ done: @escaping @Sendable () -> Void
     ) {
-        let node = node
+        let (node, handles) = (node, directories.map(\.handle))
         let me = LoopBound(self, on: loop)
         var missing = directories.count
         let last = LoopBound(
@@ -350,14 +352,25 @@ package final class LogMaintenanceScheduler {
         for open in directories {
             let id = open.handle.id
             let files = Self.kinds.map { ($0, rows($0, of: id, in: result.offsets)) }
+            let closedLogs = Set(rows(.recoveryPoint, of: id, in: result.offsets).keys)
             // Queue behind the flusher's pending work, so that an older checkpoint cannot overwrite this one.
             open.handle.flusher.perform {
                 defer { last.post { $0() } }
                 guard !open.handle.isOffline else { return }
-                do throws(FileError) {
-                    for (kind, rows) in files { try open.directory.write(kind, rows) }
+                do throws(LogError) {
+                    try onDisk { () throws(FileError) in
+                        for (kind, rows) in files { try open.directory.write(kind, rows) }
+                    }
                     guard !result.failed.contains(id) else { return }
-                    try open.directory.markCleanShutdown(brokerEpoch: epoch)
+                    // A journal that a full disk has kept closed still has the entries of the previous process.
+                    try open.handle.emptyClosedJournal(node)
+                    try onDisk { () throws(FileError) in
+                        try open.directory.markCleanShutdown(brokerEpoch: epoch)
+                    }
+                    let obstacles = try open.directory.removeGuard(
+                        afterClosing: closedLogs, unless: result.obstacles[id] ?? [],
+                        among: handles.filter { !$0.isOffline }.map(\.path))
+                    if !obstacles.isEmpty { node.log.guardKept(in: open.handle.path, obstacles) }
                 } catch {
                     node.log.error(
                         "cleanShutdownFailed", ["directory": open.handle.path, "cause": error])
@@ -373,6 +386,20 @@ package final class LogMaintenanceScheduler {
         node.log.writeSummaries()
         node.log.info("stopped", ["node": node.configuration.nodeID.rawValue])
         done()
+    }
+}
+
+extension Log {
+    /// Logs that a clean shutdown has left a directory that Apache Kafka rejects.
+    fileprivate func guardKept(in directory: String, _ obstacles: [HandOverObstacle]) {
+        warn(
+            "guardKept",
+            [
+                "directory": directory, "cause": HandOverObstacle.summary(of: obstacles),
+                "effect":
+                    "Apache Kafka cannot start on this directory. Martlet is not affected.",
+                "remedy": Remedy.restartBeforeRollback,
+            ])
     }
 }
 

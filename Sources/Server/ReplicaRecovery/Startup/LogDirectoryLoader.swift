@@ -27,7 +27,7 @@ final class LogDirectoryLoader: Sendable {
         var remaining: RemainingWork
         /// The replayed journals of all log directories.
         var journals: [JournalRecovery] = []
-        /// The log directories to which `journals` belong.
+        /// The log directories whose journal exists and is undamaged.
         var replayedDirectories: Set<DirectoryID> = []
     }
 

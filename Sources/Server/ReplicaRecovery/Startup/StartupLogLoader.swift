@@ -12,7 +12,7 @@ internal import Telemetry
 /// `LogManager.loadLogs`. Each directory uses `num.recovery.threads.per.data.dir` threads. The loops keep running, so
 /// health probes are served and the quorum can form.
 ///
-///     list all directories ─▶ replay the journals ─▶ open the logs ─▶ empty the journals ─▶ `finished`
+///     list and guard all directories ─▶ replay the journals ─▶ open the logs ─▶ empty the journals ─▶ `finished`
 ///
 /// All directories are listed first, because duplicate logs can only be detected across directories. A directory that
 /// fails during loading goes offline, unless the node cannot run without it.
@@ -82,8 +82,10 @@ package final class StartupLogLoader: Sendable {
 
     private func readContents(of open: LockedLogDirectory) {
         do throws(LogError) {
-            try preserveBrokerEpoch(of: open)
-            let contents = try open.directory.takeContents()
+            let contents = try open.directory.takeContents { () throws(LogError) in
+                try open.createGuard(node)
+                try preserveBrokerEpoch(of: open)
+            }
             for errorMessage in contents.checkpointErrors {
                 log.warn("checkpointCorrupt", ["cause": errorMessage])
             }
@@ -116,16 +118,18 @@ package final class StartupLogLoader: Sendable {
             directories.filter { state.contents[$0.handle.id] != nil }
         }
         StartupJournalReplay(of: listed, node: node, now: now) { [self] results in
-            var journals: [JournalRecovery] = []
+            var (journals, replayed) = ([JournalRecovery](), Set<DirectoryID>())
             for (open, result) in results {
                 do throws(LogError) {
-                    journals.append(try result.get())
+                    let journal = try result.get()
+                    journals.append(journal)
+                    if journal.isReplayed { replayed.insert(open.handle.id) }
                 } catch {
                     handleDirectoryFailure(open, error)
                     state.withLock { $0.contents[open.handle.id] = nil }
                 }
             }
-            openLogs(after: journals)
+            openLogs(after: journals, of: replayed)
         }.start()
     }
 
@@ -204,7 +208,7 @@ package final class StartupLogLoader: Sendable {
             let id = open.handle.id
             guard let contents = all[id] else { continue }
             for (name, path) in contents.logs
-            where counts[name, default: 0] > 1 && isUnsynced(name, contents)
+            where counts[name, default: 0] > 1 && contents.wasNeverSynced(name)
                 && open.directory.lacksTopicID(logAt: path)
             {
                 do throws(LogError) {
@@ -237,12 +241,6 @@ package final class StartupLogLoader: Sendable {
                 "partition": name, "path": path,
                 "cause": "the log was never synced, and \(cause)",
             ])
-    }
-
-    /// Returns true if the log has never been synced. The first sync makes the topic ID durable. If the recovery point
-    /// shows a sync, a missing topic ID means that its file was corrupted later, and the log may be the valid log.
-    private func isUnsynced(_ name: TopicPartition, _ contents: LogDirectory.Contents) -> Bool {
-        !contents.areRecoveryPointsLost && contents.recoveryPoints[name, default: .zero] == .zero
     }
 
     /// Records duplicate logs for the `LoadedLogListener`, which resolves them from the metadata. Startup fails if a
@@ -279,7 +277,7 @@ package final class StartupLogLoader: Sendable {
 
     // MARK: Logs
 
-    private func openLogs(after journals: [JournalRecovery]) {
+    private func openLogs(after journals: [JournalRecovery], of replayed: Set<DirectoryID>) {
         var contents = state.withLock { $0.contents }
         do throws(FileError) {
             try interruptedSwaps.promoteFutureLogs(&contents)
@@ -299,7 +297,7 @@ package final class StartupLogLoader: Sendable {
                 directoryDone(open)
                 continue
             }
-            load.run(found, after: journals, of: Set(all.keys)) { name, opened in
+            load.run(found, after: journals, of: replayed) { name, opened in
                 if let opened {
                     self.passToShard(name, opened, found, open)
                 } else if let id = open.directory.topicID(ofLogAt: open.handle.path(of: name)) {
@@ -350,7 +348,7 @@ package final class StartupLogLoader: Sendable {
         _ name: TopicPartition, _ opened: PartitionLog, _ contents: LogDirectory.Contents,
         _ open: LockedLogDirectory
     ) {
-        guard isUnsynced(name, contents) else {
+        guard contents.wasNeverSynced(name) else {
             return log.warn(
                 "replicaWithoutTopicID",
                 [

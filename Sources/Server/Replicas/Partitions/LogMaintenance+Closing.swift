@@ -1,5 +1,5 @@
 package import LogManager
-internal import LogStorage
+package import LogStorage
 package import Model
 internal import Ports
 internal import ServerCore
@@ -14,6 +14,15 @@ extension LogMaintenance {
     private static let closedTogetherMax = 500
 
     private typealias Closed = (partition: Partition, ticket: FlushRequest)
+
+    package var handOverObstacles: [DirectoryID: [HandOverObstacle]] {
+        var obstacles: [DirectoryID: [HandOverObstacle]] = [:]
+        for partition in replicaManager.partitionsInOrder + replicaManager.placement.duplicateLogs {
+            guard let obstacle = HandOverObstacle(partition.log) else { continue }
+            obstacles[partition.directory.id, default: []].append(obstacle)
+        }
+        return obstacles
+    }
 
     /// Closes every log, then calls `done` with the offsets to checkpoint and the directories in which a log failed to
     /// close. The writes block the event loop.

@@ -217,8 +217,26 @@ extension Partition {
         guard let offsets = context.node.setAside.takeMissingOffsets(of: name), isLeader,
             assigned.leaderEpoch > .zero, log.logEndOffset < offsets.upperBound
         else { return }
+        reportLostRecords(.missingFiles, offsets: offsets) {}
+    }
+
+    /// Clears the loss of a replica that becomes the leader. If the log's journal was lost, the manifest is the only
+    /// evidence that records may be missing. The loss is then cleared only after its report is durable.
+    func reportAndClearLoss() {
+        guard log.loss?.isJournalLost == true else { return clearLoss() }
+        let epoch = assigned.leaderEpoch
+        reportLostRecords(.missingJournal, offsets: nil) { [self] in
+            if !context.isClosed, !isOffline, leader?.leaderEpoch == epoch { clearLoss() }
+        }
+    }
+
+    /// Adds an entry without records to the set-aside store. Calls `stored` on this loop once the entry is durable.
+    private func reportLostRecords(
+        _ reason: SetAsideReason, offsets: Range<Offset>?, stored: @escaping () -> Void
+    ) {
+        let stored = LoopBound(stored, on: context.loop)
         var entry = SetAsideEntry(
-            .missingFiles, of: name, topicID: key.topicID, offsets: offsets,
+            reason, of: name, topicID: key.topicID, offsets: offsets,
             at: context.loop.wallTime, uniqueID: context.node.world.entropy.next())
         entry.impact = .lost
         let store = SetAsideStore(in: directory.path, on: context.node.world.fileSystem)
@@ -227,6 +245,7 @@ extension Partition {
             do throws(FileError) {
                 try store.addWithoutRecords(entry)
                 node.setAside.requestScan()
+                stored.post { $0() }
             } catch {
                 node.log.error(
                     "lostRecordsReportFailed", ["partition": entry.partition, "cause": error])

@@ -190,7 +190,7 @@ package final class Partition {
             return
         }
         isLogEndConfirmed = true
-        clearLoss()
+        reportAndClearLoss()
         guard !isOffline else { return }
         // Record the epoch's start offset first, so that queries for the previous epoch's end are correct (KIP-101).
         do throws(LogError) {

@@ -49,7 +49,8 @@ extension ClusterObservations {
         case "lost":
             return HealthFinding(
                 .error, .lostRecords,
-                "\(broker) leads partitions whose log files were missing at startup, so their records are lost.",
+                "\(broker) leads partitions whose log files or journal were missing at startup, so records are "
+                    + "lost or may be lost.",
                 evidence: summary.examples, remedies: [.restoreBackup, .discardSetAside(on: id)])
         case "missing":
             return HealthFinding(

@@ -35,6 +35,7 @@ extension ManifestHead {
         writer.uint64(journalDirectory.uuid.low)
         writer.int64(lastSyncedSegment.rawValue)
         writer.bool(needsRebuild)
+        writer.bool(loss?.isJournalLost == true)
         return writer.finish()
     }
 
@@ -74,6 +75,7 @@ extension ManifestHead {
         journalDirectory = DirectoryID(UUID(high: try reader.uint64(), low: try reader.uint64()))
         lastSyncedSegment = Offset(try reader.int64())
         needsRebuild = try reader.bool()
+        if try reader.bool() { loss?.isJournalLost = true }
     }
 }
 

@@ -10,8 +10,11 @@ public struct ReplicaHealth: Hashable, Sendable {
         public var provenEnd: Offset
         /// The offset from which the log's records are unreliable. A follower truncates there and fetches again.
         public var refetchOffset: Offset?
+        /// True if the log's journal was missing or corrupt, so that the log may have reached beyond `provenEnd`.
+        public var isJournalLost: Bool
 
-        public init(provenEnd: Offset, refetchOffset: Offset? = nil) {
+        public init(provenEnd: Offset, refetchOffset: Offset? = nil, isJournalLost: Bool = false) {
+            self.isJournalLost = isJournalLost
             self.provenEnd = provenEnd
             self.refetchOffset = refetchOffset
         }
@@ -20,7 +23,8 @@ public struct ReplicaHealth: Hashable, Sendable {
         public func merged(with earlier: Loss?) -> Loss {
             Loss(
                 provenEnd: max(provenEnd, earlier?.provenEnd ?? provenEnd),
-                refetchOffset: [refetchOffset, earlier?.refetchOffset].compactMap { $0 }.min())
+                refetchOffset: [refetchOffset, earlier?.refetchOffset].compactMap { $0 }.min(),
+                isJournalLost: isJournalLost || earlier?.isJournalLost == true)
         }
     }
 

@@ -68,6 +68,6 @@ public enum RecoveryBranch: String, Hashable, Sendable, CaseIterable {
     case gapUnconfirmed
     /// The log has lost its manifest, and may therefore lack segments or have an outdated log start offset.
     case manifestLost
-    /// The log was moved away from a journal that may have its newest batches.
+    /// The journal that may have had the log's newest batches is missing or corrupt, or the log was moved away from it.
     case journalNotReplayed
 }

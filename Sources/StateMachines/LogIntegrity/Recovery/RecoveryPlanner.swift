@@ -136,6 +136,8 @@ public struct RecoveryPlanner: Sendable {
         plan.branches.formUnion(doubts)
         if isShort || isCorrupt || evidence.lostEnd != nil || !doubts.isEmpty {
             plan.loss = ReplicaHealth.Loss(provenEnd: max(provenEnd, evidence.lostEnd ?? .zero))
+            plan.loss?.isJournalLost =
+                evidence.lostEnd == .zero || doubts.contains(.journalNotReplayed)
         }
         return plan
     }

@@ -158,9 +158,10 @@ struct NodeFileInspector: Sendable {
             }
             guard !recovery.restoredLogs.isEmpty else { return nil }
             return HealthFinding(
-                .error, "journal", "Kafka would not find the newest records in \(directory).",
+                .error, "journal",
+                "Kafka cannot start on \(directory) before its journal is replayed.",
                 evidence:
-                    "they are only in the journal: \(StopSafety.examples(recovery.restoredLogs))",
+                    "the newest records are only in the journal: \(StopSafety.examples(recovery.restoredLogs))",
                 remedy: .replayJournal(of: path))
         } catch {
             return HealthFinding(

@@ -49,7 +49,7 @@ package enum StorageTool: Tool {
                 "A SCRAM credential to add to the initial metadata. Repeatable.", letter: "S"),
             Flag("yes", "With recover-quorum or accept-loss: confirm the change.").restricted(
                 to: "recover-quorum", "accept-loss"),
-        ] + RecoverQuorumCommand.flags + AcceptLossCommand.flags
+        ] + RecoverQuorumCommand.flags + AcceptLossCommand.flags + ReplayJournalCommand.flags
 
     package static func run(
         _ arguments: Arguments, on host: ToolContext
@@ -74,7 +74,7 @@ package enum StorageTool: Tool {
             ).run()
         case "replay-journal":
             return try ReplayJournalCommand(
-                node: try nodeConfiguration(arguments, host), host: host
+                node: try nodeConfiguration(arguments, host), arguments: arguments, host: host
             ).run()
         case "version-mapping":
             for line in try FeatureLevels.versionMapping(arguments) { host.output.line(line) }

@@ -53,6 +53,7 @@ struct AcceptLossCommand {
                     + "Nothing was changed.")
         }
         do throws(LogError) {
+            try directory.createGuard(salt: UInt32(truncatingIfNeeded: LinuxEntropy().next()))
             let lost = try acceptLoss(of: partition, in: directory)
             for offsets in lost {
                 host.output.line(
@@ -62,12 +63,22 @@ struct AcceptLossCommand {
             if lost.isEmpty {
                 host.output.line("\(partition) has no missing or corrupt records on this node.")
             }
+            handOver(directory, among: directories)
             return ExitCode.success
         } catch {
             throw .failed(
                 "The loss was not accepted. \(LogDirectory.errorMessage(for: error, at: directory.path))"
             )
         }
+    }
+
+    /// Makes the changed directory ready for Apache Kafka again. Martlet can start even if the guard has to stay.
+    private func handOver(_ changed: LogDirectory, among directories: RecoveryDirectories) {
+        let logDirectories = directories.locked.filter { node.logDirectories.contains($0.path) }
+        var handOver = OfflineHandOver(
+            of: logDirectories.map { ($0, directories.ids[$0.path] ?? .zero) }, node)
+        guard let problem = handOver.run()[changed.path]?.problem(at: changed.path) else { return }
+        host.output.line("Martlet can start, but Apache Kafka cannot start yet. \(problem)")
     }
 
     /// Verifies the whole log, replaces its damaged ranges, and returns their offsets.
@@ -92,11 +103,8 @@ struct AcceptLossCommand {
             partition, topicID: nil, in: directory.path(of: partition),
             configuration: configuration,
             history: history, salvage: salvage, on: host.fileSystem, now: now)
-        let lost = log.recoveryReport.skippedOffsets + log.health.missingRanges.map(\.offsets)
-        try log.acceptMissingRecords(now: now)
-        try log.confirmGaps()
+        let lost = try log.acceptDamage(now: now)
         try log.close()
-        if let left = log.health.damagedRanges.first { throw .missingRecords(left.offsets) }
-        return lost.sorted { $0.lowerBound < $1.lowerBound }
+        return lost
     }
 }

@@ -5,46 +5,102 @@ internal import Platform
 internal import Ports
 internal import ToolKit
 
-/// The command `martlet storage replay-journal`, which restores the records that a power loss has left only in the
-/// journals of a stopped node. Apache Kafka ignores the journals, so this command must run before Kafka starts on these
-/// log directories.
+/// The command `martlet storage replay-journal`, which makes the log directories of a stopped node ready for Apache
+/// Kafka, and removes their guards (decision 0508). It works on each directory by itself.
 struct ReplayJournalCommand {
+    /// The flags of the `storage` tool that only this command accepts.
+    static let flags = [
+        Flag(
+            "accept-loss",
+            "With replay-journal: let Kafka start although logs lack records or are damaged."
+        )
+        .restricted(to: "replay-journal")
+    ]
+
     let node: NodeConfiguration
+    let arguments: Arguments
     let host: ToolContext
 
     func run() throws(ToolFailure) -> Int32 {
-        let directories = try RecoveryDirectories(
-            of: node, expectedClusterID: nil, on: host.fileSystem)
-        defer { for directory in directories.locked { directory.release() } }
-        var problems: [String] = []
+        var directories: [(directory: LogDirectory, id: DirectoryID)] = []
+        defer { for (directory, _) in directories { directory.release() } }
+        var outcomes: [String: OfflineHandOver.Outcome] = [:]
         for path in node.logDirectories {
             do throws(LogError) {
-                problems += try replay(path).map { ["\(path): \($0)."] } ?? []
-            } catch {
+                let id = try directoryID(of: path)
+                directories.append((try LogDirectory(path, on: host.fileSystem), id))
+            } catch .file(let cause) where cause.kind == .locked {
                 throw .failed(
-                    "The journal could not be replayed. \(LogDirectory.errorMessage(for: error, at: path))"
+                    "\(path) is in use by a running node. Stop that node first. Nothing was changed."
                 )
+            } catch {
+                outcomes[path] = .failed(error)
             }
         }
-        guard problems.isEmpty else {
-            throw .failed(
-                problems.joined(separator: " ")
-                    + " This node may lack acknowledged records. Start it with Martlet, wait until its replicas are "
-                    + "in sync, and then stop it with SIGTERM.")
+        var handOver = OfflineHandOver(of: directories, node)
+        handOver.acceptsLoss = arguments.has("accept-loss")
+        outcomes.merge(handOver.run()) { first, _ in first }
+        var problems: [String] = []
+        for path in node.logDirectories {
+            guard let outcome = outcomes[path] else { continue }
+            host.output.line(outcome.summary(of: path))
+            if let problem = outcome.problem(at: path) { problems.append(problem) }
         }
+        guard problems.isEmpty else { throw .failed(problems.joined(separator: " ")) }
         return ExitCode.success
     }
 
-    /// Replays and empties the journal of one log directory. If records may have been lost, this method keeps the
-    /// journal and returns the problem, because only a broker can report the loss and repair the logs.
-    private func replay(_ path: String) throws(LogError) -> String? {
-        let fileSystem = host.fileSystem
-        let recovery = try JournalRecovery(of: path, among: node.logDirectories, on: fileSystem)
-        try recovery.syncRestoredFiles()
-        host.output.line("\(path): restored records in \(recovery.restoredLogs.count) partitions.")
-        if let problem = recovery.problem { return problem }
-        try JournalFile.releaseAllGroups(
-            in: path, salt: UInt32(truncatingIfNeeded: LinuxEntropy().next()), on: fileSystem)
-        return nil
+    /// Returns the ID of a log directory. Throws if the directory does not belong to the configured node.
+    private func directoryID(of path: String) throws(LogError) -> DirectoryID {
+        let file = PathName.join(path, MetaProperties.fileName)
+        guard let found = try MetaProperties.read(in: path, on: host.fileSystem) else {
+            throw .file(
+                FileError(
+                    .failed, operation: "open", path: file,
+                    reason: "the file is missing, so the disk is not mounted or not formatted"))
+        }
+        if let mismatch = found.mismatch(
+            clusterID: found.clusterID ?? "", nodeID: node.nodeID, in: path)
+        {
+            throw .corruptFile(path: file, reason: mismatch)
+        }
+        return found.directoryID ?? .zero
+    }
+}
+
+extension OfflineHandOver {
+    /// Creates the hand-over of the locked `directories`, which are the readable log directories of `node`.
+    init(of directories: [(directory: LogDirectory, id: DirectoryID)], _ node: NodeConfiguration) {
+        let entropy = LinuxEntropy()
+        self.init(
+            of: directories, hasAllDirectories: directories.count == node.logDirectories.count,
+            now: SystemClock.wall(), random: { entropy.next() })
+        adoptsRemoteSegments = node.settings.isTieredStorageEnabled
+    }
+}
+
+extension OfflineHandOver.Outcome {
+    /// Returns the line that describes the result for the log directory at `path`.
+    func summary(of path: String) -> String {
+        switch self {
+        case .alreadyReady: return "\(path): already ready for Kafka. Nothing was changed."
+        case .ready(let count, let accepted):
+            let loss =
+                accepted.isEmpty ? "" : " Accepted: \(HandOverObstacle.summary(of: accepted))."
+            return "\(path): ready for Kafka, restored records in \(count) partitions.\(loss)"
+        case .guarded, .failed: return "\(path): not ready for Kafka."
+        }
+    }
+
+    /// Returns the reason why the log directory at `path` is not ready, with a remedy. Returns nil if it is ready.
+    func problem(at path: String) -> String? {
+        switch self {
+        case .alreadyReady, .ready: nil
+        case .guarded(let obstacles):
+            "\(path): \(HandOverObstacle.summary(of: obstacles)). Start the node with Martlet, wait until its "
+                + "replicas are in sync, and stop it with SIGTERM. If Martlet cannot run or no other replica has "
+                + "the records, run `martlet storage replay-journal` with --accept-loss."
+        case .failed(let error): LogDirectory.errorMessage(for: error, at: path)
+        }
     }
 }

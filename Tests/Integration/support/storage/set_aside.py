@@ -14,6 +14,7 @@ from support.connect.databases import eventually
 
 MIB = 1 << 20
 STORE = "__cluster_metadata-1.set-aside-stray"
+GUARD = "RUN_martlet_storage_replay-journal_BEFORE_STARTING_KAFKA"
 # These settings leave a killed node's records above the recovery point, and only in their segments. The journal would
 # repair the damage that a test causes.
 NO_CHECKPOINTS = {

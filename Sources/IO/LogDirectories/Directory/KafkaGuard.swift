@@ -1,0 +1,59 @@
+internal import Bytes
+public import Ports
+
+/// The subdirectory that keeps Apache Kafka from starting on a log directory whose files Martlet has not completed
+/// (decision 0508). Kafka exits if it cannot parse the name of a subdirectory, and prints that name. All methods block
+/// on disk I/O.
+public struct KafkaGuard: Sendable {
+    public static let name = "RUN_martlet_storage_replay-journal_BEFORE_STARTING_KAFKA"
+    private static let explanation = """
+        Martlet is using this log directory, or has not completed the files that Apache Kafka reads.
+        Kafka refuses to start while this subdirectory exists. To start Kafka, stop Martlet and run:
+
+            martlet storage replay-journal -c server.properties
+
+        Do not remove this subdirectory by hand. Kafka could then lose acknowledged records.
+
+        """
+
+    private let directory: String
+    private let fileSystem: any FileSystem
+
+    public init(in directory: String, on fileSystem: any FileSystem) {
+        self.directory = directory
+        self.fileSystem = fileSystem
+    }
+
+    private var path: String { PathName.join(directory, Self.name) }
+
+    public var exists: Bool { fileSystem.exists(path) }
+
+    /// Creates the guard durably. The guard contains a file, because some copying tools skip empty directories.
+    func create() throws(LogError) {
+        try onDisk { () throws(FileError) in
+            try fileSystem.createDirectory(path, withParents: false)
+            try writeExplanation()
+        }
+        // Sync an existing guard too, because the process that created it may have been killed before its sync.
+        try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory) }
+    }
+
+    private func writeExplanation() throws(FileError) {
+        let readme = PathName.join(path, "README.txt")
+        guard !fileSystem.exists(readme) else { return }
+        do throws(FileError) {
+            let file = try fileSystem.open(readme, .replace)
+            defer { file.close() }
+            try file.write([SharedBytes(utf8: Self.explanation)], at: 0)
+        } catch {
+            // The guard works without its file, so a full disk need not stop the node.
+            guard error.kind == .noSpace else { throw error }
+        }
+    }
+
+    /// Removes the guard durably. The log directory must be ready for Kafka.
+    package func remove() throws(LogError) {
+        try onDisk { () throws(FileError) in try fileSystem.removeTree(path) }
+        try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory) }
+    }
+}

@@ -1,0 +1,107 @@
+internal import Model
+internal import Ports
+
+/// The logs of one directory that an `OfflineHandOver` has recovered and closed, with their checkpoint entries.
+struct ClosedLogs {
+    private let directory: LogDirectory
+    private let contents: LogDirectory.Contents
+    private let handOver: OfflineHandOver
+    private var checkpoints: [OffsetCheckpoint.Kind: [TopicPartition: Offset]] = [:]
+    private(set) var names: Set<TopicPartition> = []
+    private(set) var obstacles: [HandOverObstacle] = []
+    /// The logs without a topic ID, which Kafka cannot assign to a topic.
+    private(set) var unusableLogs: [(partition: TopicPartition, path: String)] = []
+
+    init(
+        in directory: LogDirectory, with contents: LogDirectory.Contents,
+        for handOver: OfflineHandOver
+    ) {
+        self.directory = directory
+        self.contents = contents
+        self.handOver = handOver
+    }
+
+    /// Recovers a log and closes it, which writes and syncs its indexes, its leader epochs and its producer state.
+    mutating func recoverAndClose(_ name: TopicPartition, at path: String) throws(LogError) {
+        var history = contents.checkpointState(of: name)
+        history.replayedJournals = handOver.replayedJournals
+        for journal in handOver.journals.values {
+            journal.addEvidence(aboutLogAt: path, to: &history)
+        }
+        guard try !ReadOnlyLog(in: path, on: directory.fileSystem).usesLegacyFormat() else {
+            return record(name, history, highWatermark: contents.highWatermarks[name] ?? .zero)
+        }
+        var log = try open(name, at: path, history, acceptsLoss: false)
+        guard log.topicID != nil else {
+            log.closeWithoutSync()
+            unusableLogs.append((name, path))
+            // The first sync of a log makes its topic ID durable, so a log that was never synced has lost nothing.
+            if !contents.wasNeverSynced(name) { obstacles.append(.missingTopicID(name)) }
+            return
+        }
+        if let obstacle = HandOverObstacle(log) { obstacles.append(obstacle) }
+        if handOver.acceptsLoss, !log.health.damagedRanges.isEmpty {
+            // Replace the damaged ranges, because Kafka would truncate the log at a corrupt batch.
+            try log.close()
+            history.wasCleanShutdown = false
+            log = try open(name, at: path, history, acceptsLoss: true)
+            _ = try log.acceptDamage(now: handOver.now)
+        }
+        try log.close()
+        let closed = LogCheckpointState(
+            recoveryPoint: log.recoveryPoint, logStartOffset: log.earliestOffset,
+            cleanedUpTo: log.cleanedUpTo)
+        let highWatermark = max(contents.highWatermarks[name] ?? .zero, log.earliestOffset)
+        record(name, closed, highWatermark: min(highWatermark, log.logEndOffset))
+    }
+
+    private func open(
+        _ name: TopicPartition, at path: String, _ history: LogCheckpointState, acceptsLoss: Bool
+    ) throws(LogError) -> PartitionLog {
+        var salvage = SalvagePolicy(
+            store: SetAsideStore(in: directory.path, on: directory.fileSystem),
+            highWatermark: contents.highWatermarks[name] ?? .zero, repairsSegments: true)
+        salvage.acceptsLoss = acceptsLoss
+        var configuration = LogConfiguration()
+        configuration.adoptsRemoteSegments = handOver.adoptsRemoteSegments
+        return try PartitionLog.open(
+            name, topicID: nil, in: path, configuration: configuration, history: history,
+            salvage: salvage, newID: LogIdentity(UUID.random(handOver.random)),
+            on: directory.fileSystem, now: handOver.now)
+    }
+
+    private mutating func record(
+        _ name: TopicPartition, _ state: LogCheckpointState, highWatermark: Offset
+    ) {
+        names.insert(name)
+        checkpoints[.recoveryPoint, default: [:]][name] = state.recoveryPoint
+        checkpoints[.logStart, default: [:]][name] = state.logStartOffset
+        checkpoints[.highWatermark, default: [:]][name] = highWatermark
+        if state.cleanedUpTo > .zero {
+            checkpoints[.cleaner, default: [:]][name] = state.cleanedUpTo
+        }
+    }
+
+    /// Durably replaces the checkpoint files with the entries of the closed logs.
+    func writeCheckpoints() throws(LogError) {
+        for kind in OffsetCheckpoint.Kind.allCases {
+            var rows = checkpoints[kind] ?? [:]
+            if kind == .highWatermark { rows[.metadata] = try checkpointedMetadataEnd() }
+            try onDisk { () throws(FileError) in try directory.write(kind, rows) }
+        }
+    }
+
+    /// Returns the entry with which a controller detects an outdated metadata log (decision 0392).
+    private func checkpointedMetadataEnd() throws(LogError) -> Offset? {
+        do throws(LogError) {
+            return try OffsetCheckpoint(
+                .highWatermark, in: directory.path, on: directory.fileSystem
+            )
+            .metadataOffset()
+        } catch .corruptFile {
+            return nil
+        } catch {
+            throw error
+        }
+    }
+}

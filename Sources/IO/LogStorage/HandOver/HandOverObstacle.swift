@@ -1,0 +1,47 @@
+public import Model
+
+/// A reason why a log directory is not ready for Apache Kafka, and therefore keeps its guard (decision 0508).
+public enum HandOverObstacle: Hashable, Sendable, CustomStringConvertible {
+    /// The log may lack acknowledged records at its end. Kafka would not know that.
+    case incompleteLog(TopicPartition)
+    /// The log has corrupt batches or has lost segments. Kafka would truncate the log there, or skip the records.
+    case damagedLog(TopicPartition)
+    /// The checkpoint files list records of a log that no readable directory has.
+    case missingLog(TopicPartition)
+    /// A synced log has lost its `partition.metadata` file. Kafka would treat the log as a stray log.
+    case missingTopicID(TopicPartition)
+    /// The broker did not have the log open, and therefore has not completed its files.
+    case unfinishedLog(TopicPartition)
+    /// No readable directory has the current log of a future log. Kafka could promote an incomplete future log.
+    case orphanedFutureLog(TopicPartition)
+    /// The replay could not restore all entries of the journal.
+    case journal(problem: String)
+
+    /// The maximum number of obstacles that `summary` names.
+    private static let namedMax = 10
+
+    /// Creates the obstacle for a log that has a known loss or known damage. Returns nil for any other log.
+    public init?(_ log: PartitionLog) {
+        let health = log.health
+        guard health.isIncomplete || !health.damagedRanges.isEmpty else { return nil }
+        self = health.isIncomplete ? .incompleteLog(log.partition) : .damagedLog(log.partition)
+    }
+
+    public var description: String {
+        switch self {
+        case .incompleteLog(let name): "\(name) may lack acknowledged records"
+        case .damagedLog(let name): "\(name) has missing or corrupt records"
+        case .missingLog(let name): "the log of \(name) is missing"
+        case .missingTopicID(let name): "\(name) has no valid partition.metadata file"
+        case .unfinishedLog(let name): "the broker has not closed the log of \(name)"
+        case .orphanedFutureLog(let name): "\(name) has a future log but no current log"
+        case .journal(let problem): problem
+        }
+    }
+
+    /// Returns a description of the first obstacles, and the number of the other obstacles.
+    public static func summary(of obstacles: [HandOverObstacle]) -> String {
+        let others = obstacles.count > namedMax ? ["and \(obstacles.count - namedMax) more"] : []
+        return (obstacles.prefix(namedMax).map(\.description) + others).joined(separator: "; ")
+    }
+}

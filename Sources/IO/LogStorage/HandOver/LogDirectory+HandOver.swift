@@ -1,0 +1,43 @@
+public import Model
+internal import Ports
+
+/// The last step of the hand-over to Apache Kafka, which a clean shutdown and the offline commands share.
+extension LogDirectory {
+    /// Removes the guard, unless the directory has an obstacle. Returns the obstacles. Blocks on disk I/O.
+    ///
+    /// The caller must have closed the logs, written the checkpoint files and emptied the journal.
+    ///
+    /// - Parameters:
+    ///   - closedLogs: The logs that the caller has closed.
+    ///   - known: The obstacles that the caller has found in these logs.
+    ///   - directories: The paths of the node's readable log directories.
+    public func removeGuard(
+        afterClosing closedLogs: Set<TopicPartition>, unless known: [HandOverObstacle],
+        among directories: [String]
+    ) throws(LogError) -> [HandOverObstacle] {
+        var obstacles = known
+        for (name, logPath) in try Self.logs(in: path, on: fileSystem) {
+            if logPath == path(of: name) {
+                // Martlet never changes a log in a message format that it does not support.
+                guard !closedLogs.contains(name),
+                    try !ReadOnlyLog(in: logPath, on: fileSystem).usesLegacyFormat()
+                else { continue }
+                obstacles.append(.unfinishedLog(name))
+            } else if hasCurrentLog(of: name, among: directories) {
+                // Kafka could replace the current log with this future log, which may be incomplete.
+                try onDisk { () throws(FileError) in try fileSystem.removeTree(logPath) }
+            } else {
+                obstacles.append(.orphanedFutureLog(name))
+            }
+        }
+        guard obstacles.isEmpty else { return obstacles }
+        // The removal of a log must be durable before the removal of the guard.
+        try syncing { () throws(FileError) in try fileSystem.syncDirectory(path) }
+        try kafkaGuard.remove()
+        return []
+    }
+
+    func hasCurrentLog(of partition: TopicPartition, among directories: [String]) -> Bool {
+        directories.contains { fileSystem.exists(PathName.join($0, partition.description)) }
+    }
+}

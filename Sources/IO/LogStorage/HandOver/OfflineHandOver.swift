@@ -1,0 +1,181 @@
+public import Model
+internal import Ports
+
+/// The procedure that makes the log directories of a stopped node ready for Apache Kafka (decision 0508). It recovers
+/// the logs as a startup does, and closes them as a clean shutdown does. All methods block on disk I/O.
+///
+///     create the guards ─▶ replay the journals ─▶ recover and close the logs ─▶ write the checkpoints
+///         ─▶ empty the journal ─▶ remove the guard
+///
+/// A failure affects only its own directory, and the procedure can be repeated after a crash at any step. It changes
+/// nothing in a directory that is already ready. It never writes the clean shutdown marker, so that the controller
+/// still learns of a crash.
+public struct OfflineHandOver {
+    /// The result for one log directory.
+    public enum Outcome: Sendable {
+        case alreadyReady
+        /// The directory is now ready. `accepted` lists the losses that `acceptsLoss` has permitted.
+        case ready(restoredLogCount: Int, accepted: [HandOverObstacle])
+        /// The directory keeps its guard, its journal and its checkpoints, so that a broker can repair its logs.
+        case guarded([HandOverObstacle])
+        case failed(LogError)
+    }
+
+    /// True if an operator accepts that Kafka starts without the records that a directory has lost.
+    public var acceptsLoss = false
+    /// True if the node uses tiered storage.
+    public var adoptsRemoteSegments = false
+
+    private let directories: [(directory: LogDirectory, id: DirectoryID)]
+    private let hasAllDirectories: Bool
+    let now: Timestamp
+    let random: () -> UInt64
+    private var outcomes: [String: Outcome] = [:]
+    /// The contents of each directory that has not failed, by path.
+    private(set) var contents: [String: LogDirectory.Contents] = [:]
+    private(set) var journals: [String: JournalRecovery] = [:]
+    /// The directories whose journal has lost no entry.
+    private(set) var replayedJournals: Set<DirectoryID> = []
+
+    /// - Parameters:
+    ///   - directories: The node's readable log directories.
+    ///   - hasAllDirectories: False if the node has further log directories, which cannot be read.
+    public init(
+        of directories: [(directory: LogDirectory, id: DirectoryID)], hasAllDirectories: Bool,
+        now: Timestamp, random: @escaping () -> UInt64
+    ) {
+        self.directories = directories
+        self.hasAllDirectories = hasAllDirectories
+        self.now = now
+        self.random = random
+    }
+
+    /// Runs the procedure, and returns the result of each directory by its path.
+    public mutating func run() -> [String: Outcome] {
+        forEachPendingDirectory { run, directory, id throws(LogError) in
+            try run.takeOver(directory, id)
+        }
+        forEachPendingDirectory { run, directory, id throws(LogError) in
+            try run.replayJournal(of: directory, id)
+        }
+        forEachPendingDirectory { run, directory, _ throws(LogError) in
+            run.outcomes[directory.path] = try run.handOver(directory)
+        }
+        return outcomes
+    }
+
+    /// Runs `step` for each directory that has no result yet. An error becomes the result of its directory.
+    private mutating func forEachPendingDirectory(
+        _ step: (inout OfflineHandOver, LogDirectory, DirectoryID) throws(LogError) -> Void
+    ) {
+        for (directory, id) in directories where outcomes[directory.path] == nil {
+            do throws(LogError) {
+                try step(&self, directory, id)
+            } catch {
+                (outcomes[directory.path], contents[directory.path]) = (.failed(error), nil)
+            }
+        }
+    }
+
+    private mutating func takeOver(_ directory: LogDirectory, _ id: DirectoryID) throws(LogError) {
+        contents[directory.path] = try directory.readContents()
+        guard try directory.isReadyForKafka() else {
+            return try directory.createGuard(salt: UInt32(truncatingIfNeeded: random()))
+        }
+        outcomes[directory.path] = .alreadyReady
+        replayedJournals.insert(id)
+    }
+
+    private mutating func replayJournal(of directory: LogDirectory, _ id: DirectoryID)
+        throws(LogError)
+    {
+        let guarded = directories.map(\.directory.path).filter { outcomes[$0] == nil }
+        let journal = try JournalRecovery(
+            of: directory.path, among: guarded, on: directory.fileSystem)
+        try journal.syncRestoredFiles()
+        journals[directory.path] = journal
+        if journal.isReplayed { replayedJournals.insert(id) }
+    }
+
+    private func handOver(_ directory: LogDirectory) throws(LogError) -> Outcome {
+        guard let own = contents[directory.path], let journal = journals[directory.path] else {
+            preconditionFailure("a directory without a result must have replayed its journal")
+        }
+        let readable = contents.keys.sorted()
+        let present = Set(contents.values.flatMap { $0.logs.map(\.partition) })
+        let orphans = own.futures.filter { !present.contains($0.partition) }
+        let promoted =
+            acceptsLoss && areAllDirectoriesReadable ? try promote(orphans, in: directory) : []
+        var closing = ClosedLogs(in: directory, with: own, for: self)
+        for (name, path) in own.logs + promoted { try closing.recoverAndClose(name, at: path) }
+        let obstacles: [HandOverObstacle] =
+            (journal.problem.map { [.journal(problem: $0)] } ?? []) + closing.obstacles
+            + own.missing(from: present).map { .missingLog($0) }
+            + orphans.map { .orphanedFutureLog($0.partition) }
+        if !obstacles.isEmpty {
+            guard acceptsLoss else { return .guarded(obstacles) }
+            // Without the marker, the controller no longer assumes that this broker has all of its records.
+            try directory.removeCleanShutdownMarker()
+            _ = try journal.setAsideStrandedEntries(now: now, random: random)
+        }
+        let unpromoted = orphans.filter { directory.fileSystem.exists($0.path) }
+        try setAside(closing.unusableLogs + unpromoted, in: directory)
+        try closing.writeCheckpoints()
+        // A deleted log may be the only readable copy of a log that has moved to a failed disk.
+        if areAllDirectoriesReadable {
+            try removeDeletedLogs(own.deleted, on: directory.fileSystem)
+        }
+        try JournalFile.releaseAllGroups(
+            in: directory.path, salt: UInt32(truncatingIfNeeded: random()), on: directory.fileSystem
+        )
+        let remaining = try directory.removeGuard(
+            afterClosing: closing.names, unless: [], among: readable)
+        guard remaining.isEmpty else { return .guarded(remaining) }
+        return .ready(restoredLogCount: journal.restoredLogs.count, accepted: obstacles)
+    }
+
+    private var areAllDirectoriesReadable: Bool {
+        hasAllDirectories && contents.count == directories.count
+    }
+
+    /// Makes future logs the current logs of their partitions, and returns their new paths. A future log may be
+    /// incomplete, but it has more records than the empty log that Kafka would create.
+    private func promote(
+        _ futures: [(partition: TopicPartition, path: String)], in directory: LogDirectory
+    ) throws(LogError) -> [(partition: TopicPartition, path: String)] {
+        var promoted: [(partition: TopicPartition, path: String)] = []
+        for (name, path) in futures
+        where !directory.hasCurrentLog(of: name, among: Array(contents.keys)) {
+            promoted.append(
+                (
+                    name,
+                    try PartitionLog.rename(path, to: name.description, on: directory.fileSystem)
+                ))
+        }
+        return promoted
+    }
+
+    /// Moves `logs` and all stray logs into the set-aside store. Kafka opens stray logs, and a torn file in a stray log
+    /// would take the directory offline.
+    private func setAside(
+        _ logs: [(partition: TopicPartition, path: String)], in directory: LogDirectory
+    ) throws(LogError) {
+        for (name, path) in logs {
+            let stray = LogDirectoryName.stray(name, UUID.random(random))
+            _ = try PartitionLog.rename(path, to: stray, on: directory.fileSystem)
+        }
+        let store = SetAsideStore(in: directory.path, on: directory.fileSystem)
+        _ = try onDisk { () throws(FileError) in
+            try store.moveStrayLogsIn(now: now, uniqueID: random)
+        }
+    }
+
+    /// Removes the deleted logs that are not retained for an undeletion, as a startup does. Kafka opens these logs too.
+    private func removeDeletedLogs(_ paths: [String], on fileSystem: any FileSystem)
+        throws(LogError)
+    {
+        for path in paths where try PartitionLog.retainedLog(at: path, on: fileSystem) == nil {
+            try onDisk { () throws(FileError) in try fileSystem.removeTree(path) }
+        }
+    }
+}

@@ -1,0 +1,243 @@
+import Bytes
+import Journaling
+import Model
+import Ports
+import Records
+import TestSupport
+import Testing
+
+@testable import LogDirectories
+@testable import LogStorage
+
+/// A node with the log directories `/a` and `/b`, whose process was killed. Each directory has one log with two leader
+/// epochs, of which only the first is in the log's checkpoint.
+private struct KilledNode {
+    static let topicID = TopicID(UUID(high: 3, low: 4))
+    static let firstSegment = "00000000000000000000.log"
+
+    let disk = MemoryFileSystem()
+    var directories: [(directory: LogDirectory, id: DirectoryID)] = []
+
+    init() throws {
+        for (index, path) in ["/a", "/b"].enumerated() {
+            try disk.createDirectory(path, withParents: true)
+            let (directory, id) = (
+                try LogDirectory(path, on: disk), DirectoryID(UUID(high: 7, low: UInt64(index)))
+            )
+            try directory.createGuard(salt: 1)
+            try JournalFile.releaseAllGroups(in: path, salt: 1, on: disk)
+            let name = TopicPartition("orders", Int32(index))
+            let log = try PartitionLog.open(
+                name, topicID: Self.topicID, in: directory.path(of: name), on: disk, now: 0)
+            try log.setJournalDirectory(id)
+            try Self.append(to: log, epoch: 0)
+            try log.roll(now: 0)
+            try Self.append(to: log, epoch: 0)
+            try log.flush()
+            try directory.write(.recoveryPoint, [name: 2])
+            try directory.write(.highWatermark, [name: 2, .metadata: 50])
+            try Self.append(to: log, epoch: 3)
+            try log.complete(log.prepareFlush())
+            directories.append((directory, id))
+        }
+        try disk.syncDirectory("/")
+    }
+
+    private static func append(to log: PartitionLog, epoch: LeaderEpoch) throws {
+        var builder = RecordBatchBuilder(RecordBatchBuilder.Options())
+        builder.append(timestamp: 0, key: nil, value: SharedBytes(utf8: "value"))
+        var batch = try RecordBatchView(try builder.finish())
+        _ = try log.append(&batch, epoch: epoch, now: 0)
+    }
+
+    /// Runs the hand-over, and returns a description of each directory's result.
+    @discardableResult
+    func handOver(acceptsLoss: Bool = false, hasAllDirectories: Bool = true) -> [String] {
+        var random = PRNG(seed: UInt64(disk.calls))
+        var handOver = OfflineHandOver(
+            of: directories, hasAllDirectories: hasAllDirectories, now: 0
+        ) { random.next() }
+        handOver.acceptsLoss = acceptsLoss
+        return handOver.run().sorted { $0.key < $1.key }.map {
+            switch $0.value {
+            case .alreadyReady: "unchanged"
+            case .ready: "ready"
+            case .guarded(let obstacles): HandOverObstacle.summary(of: obstacles)
+            case .failed: "failed"
+            }
+        }
+    }
+
+    func isGuarded(_ path: String) -> Bool { KafkaGuard(in: path, on: disk).exists }
+
+    /// Checks the files of `/a` that Kafka reads.
+    func expectCompleteFiles(sourceLocation: SourceLocation = #_sourceLocation) throws {
+        let epochs = try LeaderEpochFile(in: "/a/orders-0", on: disk).read()
+        #expect(epochs?.map(\.startOffset) == [0, 2], sourceLocation: sourceLocation)
+        let files = Set(disk.names("/a/orders-0"))
+        let required = [
+            "00000000000000000003.snapshot", "00000000000000000001.index", "partition.metadata",
+        ]
+        #expect(files.isSuperset(of: required), sourceLocation: sourceLocation)
+        let recoveryPoints = try OffsetCheckpoint(.recoveryPoint, in: "/a", on: disk).read()
+        #expect(recoveryPoints == [TopicPartition("orders", 0): 3], sourceLocation: sourceLocation)
+    }
+
+    func futurePath(of partition: Int32, in directory: String) -> String {
+        "\(directory)/\(LogDirectoryName.future(TopicPartition("orders", partition), UUID(high: 5, low: 6)))"
+    }
+}
+
+@Suite("The offline hand-over of log directories to Apache Kafka")
+struct OfflineHandOverTests {
+    @Test func `the hand-over completes the files of a killed node and leaves the crash visible`()
+        throws
+    {
+        let node = try KilledNode()
+        #expect(node.handOver() == ["ready", "ready"])
+        node.disk.crash()
+        try node.expectCompleteFiles()
+        #expect(!node.isGuarded("/a") && !node.disk.exists("/a/\(CleanShutdownFile.name)"))
+        #expect(
+            try OffsetCheckpoint(.highWatermark, in: "/a", on: node.disk).metadataOffset() == 50)
+    }
+
+    @Test
+    func
+        `a power loss at any step leaves a guarded or ready directory, and the hand-over can be repeated`()
+        throws
+    {
+        for steps in 0... {
+            let node = try KilledNode()
+            node.disk.stepsUntilCrash = steps
+            let isFinished = node.handOver() == ["ready", "ready"]
+            node.disk.stepsUntilCrash = .max
+            node.disk.crash()
+            if !node.isGuarded("/a") { try node.expectCompleteFiles() }
+            try #require(
+                Set(node.handOver()).isSubset(of: ["ready", "unchanged"]), "\(steps) steps")
+            try node.expectCompleteFiles()
+            if isFinished { break }
+        }
+    }
+
+    @Test func `the hand-over writes nothing in a directory that is already ready`() throws {
+        let node = try KilledNode()
+        node.handOver()
+        node.disk.stepsUntilCrash = 0
+        #expect(node.handOver() == ["unchanged", "unchanged"])
+    }
+
+    @Test func `a failed disk does not keep the other directory from becoming ready`() throws {
+        let node = try KilledNode()
+        node.disk.fault = { _, path in path.hasPrefix("/b") ? .failed : nil }
+        #expect(node.handOver() == ["ready", "failed"])
+        try node.expectCompleteFiles()
+    }
+
+    @Test func `a missing journal keeps the guard until an operator accepts the loss`() throws {
+        let node = try KilledNode()
+        try node.disk.remove("/a/\(JournalFile.name)")
+        #expect(node.handOver() == ["orders-0 may lack acknowledged records", "ready"])
+        #expect(node.handOver() == ["orders-0 may lack acknowledged records", "unchanged"])
+        #expect(node.handOver(acceptsLoss: true) == ["ready", "unchanged"])
+        try node.expectCompleteFiles()
+    }
+
+    @Test func `a missing log keeps the guard`() throws {
+        let node = try KilledNode()
+        try node.disk.removeTree("/a/orders-0")
+        #expect(node.handOver() == ["the log of orders-0 is missing", "ready"])
+    }
+
+    @Test
+    func `accepting the loss of a segment fills its offsets and removes the clean shutdown marker`()
+        throws
+    {
+        let node = try KilledNode()
+        try node.disk.remove("/a/orders-0/\(KilledNode.firstSegment)")
+        try node.directories[0].directory.markCleanShutdown(brokerEpoch: 5)
+        #expect(node.handOver().first == "orders-0 has missing or corrupt records")
+        #expect(node.disk.exists("/a/\(CleanShutdownFile.name)"))
+        #expect(node.handOver(acceptsLoss: true).first == "ready")
+        try node.expectCompleteFiles()
+        #expect(node.disk.exists("/a/orders-0/\(KilledNode.firstSegment)"))
+        #expect(!node.disk.exists("/a/\(CleanShutdownFile.name)"))
+    }
+
+    @Test func `the hand-over deletes a future log whose current log exists`() throws {
+        let node = try KilledNode()
+        try node.disk.createDirectory(node.futurePath(of: 1, in: "/a"), withParents: false)
+        #expect(node.handOver() == ["ready", "ready"])
+        #expect(!node.disk.exists(node.futurePath(of: 1, in: "/a")))
+    }
+
+    @Test(arguments: [true, false])
+    func
+        `accepting the loss promotes a future log without a current log only if all directories are readable`(
+            hasAllDirectories: Bool
+        ) throws
+    {
+        let node = try KilledNode()
+        try node.disk.rename("/a/orders-0", to: node.futurePath(of: 0, in: "/a"))
+        #expect(
+            node.handOver().first?.hasSuffix("orders-0 has a future log but no current log") == true
+        )
+        #expect(
+            node.handOver(acceptsLoss: true, hasAllDirectories: hasAllDirectories).first == "ready")
+        #expect(node.disk.exists("/a/orders-0") == hasAllDirectories)
+        #expect(
+            try SetAsideStore(in: "/a", on: node.disk).entries().count
+                == (hasAllDirectories ? 0 : 1))
+    }
+
+    @Test(arguments: [true, false])
+    func `the hand-over removes a deleted log only if all directories are readable`(
+        hasAllDirectories: Bool
+    ) throws {
+        let node = try KilledNode()
+        let path = "/a/\(LogDirectoryName.deleted(TopicPartition("old", 0), UUID(high: 5, low: 6)))"
+        try node.disk.createDirectory(path, withParents: false)
+        #expect(node.handOver(hasAllDirectories: hasAllDirectories) == ["ready", "ready"])
+        #expect(node.disk.exists(path) == !hasAllDirectories)
+    }
+
+    @Test func `a log with a torn topic ID that was never synced is set aside`() throws {
+        let node = try KilledNode()
+        try node.disk.createDirectory("/a/new-0", withParents: false)
+        node.disk.write([], to: "/a/new-0/partition.metadata")
+        #expect(node.handOver() == ["ready", "ready"])
+        let entries = try SetAsideStore(in: "/a", on: node.disk).entries()
+        #expect(entries.map(\.entry.partition) == [TopicPartition("new", 0)])
+    }
+
+    @Test func `the hand-over completes the directory of an earlier version that was killed`()
+        throws
+    {
+        let node = try KilledNode()
+        try KafkaGuard(in: "/a", on: node.disk).remove()
+        try node.disk.rename("/a/\(JournalFile.name)", to: "/a/.martlet_journal")
+        #expect(node.handOver() == ["ready", "ready"])
+        try node.expectCompleteFiles()
+        #expect(node.disk.names("/a").filter { $0.hasSuffix("journal") } == [JournalFile.name])
+    }
+
+    @Test(arguments: [
+        (CleanShutdownFile.name, "", true), (LogDirectory.registrationFileName, "7\n", true),
+        (LogDirectory.registrationFileName, "7 journal\n", false),
+        (LogDirectory.registrationFileName, "stopping\n", false), ("other", "", false),
+    ])
+    func
+        `a missing journal is replaced only if the unguarded directory proves that it had no entries`(
+            file: String, text: String, isReplaced: Bool
+        ) throws
+    {
+        let node = try KilledNode()
+        try KafkaGuard(in: "/a", on: node.disk).remove()
+        try node.disk.remove("/a/\(JournalFile.name)")
+        node.disk.write(Array(text.utf8), to: "/a/\(file)")
+        try node.directories[0].directory.createGuard(salt: 1)
+        #expect(
+            try JournalRecovery(of: "/a", among: ["/a"], on: node.disk).isReplayed == isReplaced)
+    }
+}
