@@ -92,6 +92,12 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// A corrupt batch is never sent to a consumer.
     case damageIsNotSent
 
+    // Invariants of the rollback to Apache Kafka, checked on a node's disk whenever its process ends.
+    /// A log directory without a guard has every file that Kafka reads, and these files are complete and durable.
+    case unguardedDirectoriesAreReady
+    /// The leader epoch checkpoint of the metadata log matches the log's batches.
+    case metadataEpochsAreCheckpointed
+
     // Tiered storage invariants, checked on the replicas and the bucket.
     /// The bucket has every retained record that any replica has deleted locally.
     case tieredRecordsAreInTheBucket

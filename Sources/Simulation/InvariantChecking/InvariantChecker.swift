@@ -151,6 +151,11 @@ public final class InvariantChecker {
         partitions.exempt(node)
     }
 
+    /// Checks the disk of a node whose process has just ended.
+    package func processEnded(on node: BrokerID, _ disk: SimulatedDisk) {
+        HandOverInvariants(disks: disks, violationLog: violationLog).check(disk, of: node)
+    }
+
     /// Records that a node's disk ignores fsync. The checker then treats all written data as durable, so the node must
     /// not lose power.
     public func markFsyncIgnored(_ node: BrokerID) { disks.markFsyncIgnored(node) }

@@ -25,6 +25,8 @@ final class NodeDiskRegistry {
     /// Records that the node's disk ignores fsync. Everything that the node writes is then treated as durable.
     func markFsyncIgnored(_ node: BrokerID) { nodesIgnoringFsync.insert(node) }
 
+    func ignoresFsync(_ node: BrokerID) -> Bool { nodesIgnoringFsync.contains(node) }
+
     /// The log directories on each disk.
     var directories = [NodeLayout.dataDirectory]
     private struct ReplicaName: Hashable {

@@ -42,6 +42,11 @@ final class OnDiskJournalView {
                 .prefix { $0.fingerprint.baseOffset < range.upperBound })
     }
 
+    var hasLiveEntries: Bool {
+        refresh()
+        return !batches.isEmpty
+    }
+
     private func refresh() {
         guard case .file(let file)? = disk.directory(at: directory)?.durable[JournalFile.name]
         else {

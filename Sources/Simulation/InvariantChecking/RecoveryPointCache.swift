@@ -31,7 +31,8 @@ final class RecoveryPointCache {
         return offsets[partition] ?? .zero
     }
 
-    private static func read(_ file: DiskFile) -> [TopicPartition: Offset] {
+    /// Parses the durable content of an offset checkpoint file.
+    static func read(_ file: DiskFile) -> [TopicPartition: Offset] {
         let content = file.durableContent
         let text = content.read(at: 0, count: content.size).utf8 ?? ""
         var offsets: [TopicPartition: Offset] = [:]

@@ -61,6 +61,7 @@ extension SimulatedDisk {
         let removal = DirectoryEntryChange(removed: location, entry: entry)
         location.directory.set(location.name, nil)
         removal.applyDurably()
+        removalCount += 1
         time.trace.record(.fault, 4, entry.number, at: time.now)
     }
 }

@@ -38,6 +38,8 @@ public final class SimulatedDisk: @unchecked Sendable {
     public var isFull = false { didSet { updateFailureFlag() } }
     /// The number of times that a file on this disk was corrupted by fault injection.
     package var corruptionCount = 0
+    /// The number of files that fault injection has removed.
+    package internal(set) var removalCount = 0
     /// If true, every fsync fails with an I/O error.
     public var failsSyncs = false { didSet { updateFailureFlag() } }
     /// Directories in which fsync fails while other directories work. This simulates one failing disk among several.

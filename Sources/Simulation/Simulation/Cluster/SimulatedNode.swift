@@ -317,6 +317,7 @@ public final class SimulatedNode: @unchecked Sendable {
 
     private func ended() {
         disk.cancelPowerFailure()
+        if !isDuplicate { checker.processEnded(on: id, disk) }
         process = nil
         isServing = false
         isController = false

@@ -191,7 +191,7 @@ final class HealthOracle {
                     return !finding.partitions.allSatisfy(cluster.checker.hadOutdatedLeader)
                 }
                 guard finding.isOf(.setAside, .lostRecords) else { return true }
-                return !finding.partitions.allSatisfy {
+                return !partitionsWithIntactJournal(in: finding).allSatisfy {
                     partitionsWithLostRecords.contains($0) || mayHaveLostRecords($0)
                         || isConfirmed(finding, in: $0)
                 }
@@ -230,6 +230,12 @@ final class HealthOracle {
         cluster.checker.hadUncleanElection(in: partition)
             || cluster.checker.hasRemovedReplicas(partition)
                 && finding.evidence.contains("stray-log")
+    }
+
+    /// Returns the partitions of a finding, without the partitions whose leader has reported a lost journal. Such a
+    /// leader cannot know whether it lacks records. `intactLogsAreWhole` checks that its disk was really damaged.
+    private func partitionsWithIntactJournal(in finding: HealthFinding) -> [TopicPartition] {
+        finding.partitions.filter { !finding.evidence.contains("\($0) (missing-journal)") }
     }
 
     private static func list(_ findings: [HealthFinding]) -> String {

@@ -35,8 +35,14 @@ extension FaultInjector {
         return true
     }
 
-    /// Flips a bit of a file, or shortens the file.
+    /// Flips a bit of a file, or shortens the file. A journal may also be removed.
     private func damage(_ path: String, on node: SimulatedNode) {
+        if path.hasSuffix(JournalFile.name), cluster.isChosen(oneIn: 3) {
+            cluster.timeline.add("disk of node \(node.id.rawValue) loses \(path)")
+            // The checker accepts a reported loss only on a corrupted disk, and a removal does not count as corruption.
+            node.disk.resize(path, to: 0)
+            return node.disk.remove(path)
+        }
         let size = node.disk.bytes(of: path)?.count ?? 1
         let position = cluster.randomInt(0...min(size, Self.damageableBytesMax) - 1)
         guard cluster.isChosen(oneIn: 2) else {

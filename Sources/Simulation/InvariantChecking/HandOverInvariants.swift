@@ -1,0 +1,116 @@
+internal import Bytes
+internal import LogStorage
+internal import Model
+internal import SimulatedIO
+
+/// The checks that Apache Kafka could start on the disk of a node whose process has just ended (decision 0508).
+struct HandOverInvariants {
+    let disks: NodeDiskRegistry
+    let violationLog: ViolationLog
+
+    func check(_ disk: SimulatedDisk, of node: BrokerID) {
+        // Fault injection may have damaged or removed a file after the node had completed that file.
+        guard !disks.wasCorrupted(node), disk.removalCount == 0, !disks.ignoresFsync(node) else {
+            return
+        }
+        if let problem = problemOfMetadataLog(on: disk, of: node) {
+            violationLog.report(.metadataEpochsAreCheckpointed, "node \(node.rawValue): \(problem)")
+        }
+        for path in disks.directories {
+            guard let directory = disk.directory(at: path),
+                directory.entries[KafkaGuard.name] == nil,
+                let problem = problemOfDirectory(at: path, on: disk, of: node)
+            else { continue }
+            violationLog.report(
+                .unguardedDirectoriesAreReady,
+                "node \(node.rawValue): \(path) has no guard, but \(problem)")
+        }
+    }
+
+    private func problemOfMetadataLog(on disk: SimulatedDisk, of node: BrokerID) -> String? {
+        let path = "\(NodeLayout.dataDirectory)/\(TopicPartition.metadata)"
+        let all =
+            disks.log(of: node, in: path, .visible)?.fingerprints(in: .zero..<Offset(.max)) ?? []
+        // Kafka truncates the log at the first hole that a power loss has left.
+        let count = zip(all, all.dropFirst()).prefix { $0.nextOffset == $1.baseOffset }.count + 1
+        return problemOfEpochs(disk.bytes(of: "\(path)/leader-epoch-checkpoint"), all.prefix(count))
+    }
+
+    /// Checks only the durable state, because a directory must stay ready after a power loss.
+    private func problemOfDirectory(at path: String, on disk: SimulatedDisk, of node: BrokerID)
+        -> String?
+    {
+        if OnDiskJournalView(disk, path).hasLiveEntries { return "its journal has live entries" }
+        for name in disks.durableNames(of: node, in: path) {
+            switch LogDirectoryName(name) {
+            case .future: return "it has the future log \(name)"
+            case .log(let partition):
+                guard let problem = problemOfLog(partition, in: path, on: disk, of: node) else {
+                    continue
+                }
+                return "\(partition) \(problem)"
+            case .metadata, .deleted, .stray, .other: continue
+            }
+        }
+        return nil
+    }
+
+    private func problemOfLog(
+        _ partition: TopicPartition, in directory: String, on disk: SimulatedDisk, of node: BrokerID
+    ) -> String? {
+        let path = "\(directory)/\(partition)"
+        func batches(_ view: OnDiskLogView.ContentView) -> [BatchFingerprint] {
+            disks.log(of: node, in: path, view)?.fingerprints(in: .zero..<Offset(.max)) ?? []
+        }
+        func checkpointed(_ kind: OffsetCheckpoint.Kind) -> Offset {
+            disks.durableFile(kind.rawValue, of: node, in: directory)
+                .flatMap { RecoveryPointCache.read($0)[partition] } ?? .zero
+        }
+        let (durable, end) = (batches(.durable), checkpointed(.recoveryPoint))
+        guard durable.last == batches(.visible).last else { return "has unsynced batches" }
+        guard checkpointed(.highWatermark) <= end else {
+            return "has a high watermark above its end"
+        }
+        guard let last = durable.last else { return nil }
+        guard last.nextOffset <= end else { return "has batches above its recovery point" }
+        let names = disks.durableNames(of: node, in: path)
+        let indexes = names.filter {
+            $0.hasSuffix(".log") && disk.bytes(of: "\(path)/\($0)")?.isEmpty == false
+        }
+        .flatMap { name in ["index", "timeindex"].map { name.dropLast("log".count) + $0 } }
+        let required = indexes.map { String($0) } + ["partition.metadata"]
+        if let missing = required.first(where: { !names.contains($0) }) {
+            return "lacks \(missing)"
+        }
+        let snapshots = names.filter { $0.hasSuffix(".snapshot") }.compactMap {
+            Int64($0.prefix(20))
+        }
+        guard snapshots.contains(where: { $0 >= last.nextOffset.rawValue }) else {
+            return "has no producer snapshot at its end"
+        }
+        return problemOfEpochs(
+            disk.durableBytes(of: "\(path)/leader-epoch-checkpoint"), durable[...])
+    }
+
+    /// Compares a leader epoch checkpoint with the batches. The file omits the batches below the log start offset.
+    private func problemOfEpochs(_ file: SharedBytes?, _ batches: ArraySlice<BatchFingerprint>)
+        -> String?
+    {
+        let entries = (file?.utf8 ?? "").split(separator: "\n").compactMap {
+            line -> LeaderEpochCache.Entry? in
+            let fields = line.split(whereSeparator: \.isWhitespace)
+            guard fields.count == 2, let epoch = Int32(fields[0]), let start = Int64(fields[1])
+            else { return nil }
+            return LeaderEpochCache.Entry(epoch: LeaderEpoch(epoch), startOffset: Offset(start))
+        }
+        let epochs = LeaderEpochCache(entries)
+        let start = entries.first?.startOffset ?? .zero
+        let wrong = batches.first {
+            $0.baseOffset >= start && $0.leaderEpoch >= .zero
+                && epochs.epoch(at: $0.baseOffset) != $0.leaderEpoch
+        }
+        return wrong.map {
+            "has a leader epoch checkpoint that contradicts the batch \($0.description)"
+        }
+    }
+}
