@@ -13,6 +13,7 @@ import distribution
 from support.cluster import Cluster, Node, NodeFailed, run
 from support.security.certificates import Certificates
 from support.security.logins import scram
+from support.storage.set_aside import GUARD
 
 KAFKA, MARTLET = "Kafka", "Martlet"
 # The limit of every wait, in seconds. A JVM can take a minute to start on a busy machine.
@@ -70,6 +71,8 @@ class MixedNode(Node):
         super().__init__(cluster, number, properties)
         self.implementation = KAFKA
         self.log_start = 0
+        # If this is true, `storage replay-journal` runs before Kafka starts on a guarded log directory.
+        self.replays_journal = True
         # If this list is not empty, it replaces the options that make Kafka's JVM small and quick to start.
         self.jvm_options = []
         self.new_archive = os.path.join(self.directory, "classes.jsa")
@@ -90,6 +93,8 @@ class MixedNode(Node):
         if self.implementation == MARTLET:
             return super().start()
         assert not self.is_running, "the node is already running"
+        if self.replays_journal and any(os.path.exists(os.path.join(path, GUARD)) for path in self.log_dirs):
+            run("storage", "replay-journal", "-c", self.config, timeout=TIMEOUT)
         with open(self.log, "ab") as output:
             self.process = subprocess.Popen(
                 [*self.prefix, *self.kafka_command(), self.config], stdout=output, stderr=output, start_new_session=True

@@ -98,7 +98,7 @@ class ManifestsAndJournal(RollbackTest):
     def test_martlet_accepts_the_changes_that_kafka_made_after_a_clean_stop(self):
         self.change_logs_with_kafka(MixedNode.terminate)
 
-    def test_martlet_does_not_replay_its_journal_over_the_changes_that_kafka_made_after_kill_9(self):
+    def test_martlet_accepts_the_changes_that_kafka_made_after_kill_9(self):
         self.change_logs_with_kafka(MixedNode.kill)
 
     def change_logs_with_kafka(self, stop):
@@ -115,7 +115,7 @@ class ManifestsAndJournal(RollbackTest):
         self.assertLessEqual(
             {f"{topic}-0" for topic in self.TOPICS}, {p.parent.name for p in contents(node, MANIFESTS)}
         )
-        self.assertIn(VALUES[-1], b"".join(contents(node, ".martlet_journal").values()))
+        self.assertIn(VALUES[-1], b"".join(contents(node, "martlet.journal").values()))
 
         node.restart_as(KAFKA)
         cluster.wait_in_sync()
