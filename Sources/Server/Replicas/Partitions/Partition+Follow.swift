@@ -102,7 +102,7 @@ extension Partition {
         guard log.logStartOffset == offset, log.logEndOffset == offset else { return }
         truncationClassifier.truncated(to: offset)
         corruptRanges = []
-        if role == .idle { roleState = .idle(highWatermark: offset) }
+        if role == .idle { setIdleRole(highWatermark: offset) }
         lowerCheckpointsToLogEnd()
         follower?.restarted(at: offset, acknowledgedEnd: acknowledgeableEnd)
         future?.sourceChanged()

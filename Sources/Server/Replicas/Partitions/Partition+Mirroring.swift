@@ -214,7 +214,7 @@ extension Partition {
             try setAside(removal) { [self] destination throws(LogError) in
                 try log.truncate(
                     to: target, now: context.loop.wallTime, movingSegmentsTo: destination)
-                roleState = .idle(highWatermark: min(highWatermark, log.logEndOffset))
+                setIdleRole(highWatermark: min(highWatermark, log.logEndOffset))
                 logTruncated()
             }
         } catch {

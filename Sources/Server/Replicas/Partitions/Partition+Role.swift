@@ -1,6 +1,6 @@
 internal import Metadata
 package import Model
-package import Replication
+internal import Replication
 internal import ServerCore
 
 extension Partition {
@@ -12,19 +12,10 @@ extension Partition {
         case idle
     }
 
-    /// The replica's role and its state. A replica changes between leader and follower only through `idle`.
-    enum RoleState {
-        case idle(highWatermark: Offset)
-        case leader(LeaderReplica)
-        case follower(FollowerReplica)
-    }
-
     package var role: RoleKind {
-        switch roleState {
-        case .idle: .idle
-        case .leader: .leader
-        case .follower(let follower): .follower(of: follower.leader)
-        }
+        if leader != nil { return .leader }
+        guard let leaderID = follower?.leader else { return .idle }
+        return .follower(of: leaderID)
     }
 
     /// True if this replica is in the ISR or the ELR, according to this broker's metadata. Such a replica has all
@@ -35,34 +26,18 @@ extension Partition {
     }
 
     package var highWatermark: Offset {
-        switch roleState {
-        case .idle(let highWatermark): highWatermark
-        case .leader(let leader): leader.highWatermark
-        case .follower(let follower): follower.highWatermark
-        }
+        leader?.highWatermark ?? follower?.highWatermark ?? idleHighWatermark
     }
 
-    /// The leader state machine, or nil if this replica has another role. It cannot be used to change the role.
-    package var leader: LeaderReplica? {
-        get { if case .leader(let state) = roleState { state } else { nil } }
-        _modify {
-            var state = leader
-            // Move the state out of the enum during the change, so that copy-on-write does not copy its arrays.
-            if let state { roleState = .idle(highWatermark: state.highWatermark) }
-            defer { if let state { roleState = .leader(state) } }
-            yield &state
-        }
+    // MARK: Transitions
+
+    // Only these methods change the role. A replica changes between leader and follower only through the idle role.
+
+    func setIdleRole(highWatermark: Offset) {
+        (leader, follower, idleHighWatermark) = (nil, nil, highWatermark)
     }
 
-    /// The follower state machine, or nil if this replica has another role. It cannot be used to change the role.
-    package var follower: FollowerReplica? {
-        get { if case .follower(let state) = roleState { state } else { nil } }
-        _modify {
-            var state = follower
-            // Move the state out of the enum during the change, so that copy-on-write does not copy its arrays.
-            if let state { roleState = .idle(highWatermark: state.highWatermark) }
-            defer { if let state { roleState = .follower(state) } }
-            yield &state
-        }
-    }
+    func setLeaderRole(_ state: LeaderReplica) { (leader, follower) = (state, nil) }
+
+    func setFollowerRole(_ state: FollowerReplica) { (leader, follower) = (nil, state) }
 }

@@ -96,7 +96,7 @@ extension Partition {
         else { return }
         do throws(LogError) {
             guard offset <= log.logEndOffset else { return try truncateFullyAndStart(at: offset) }
-            if role == .idle { roleState = .idle(highWatermark: max(highWatermark, offset)) }
+            if role == .idle { setIdleRole(highWatermark: max(highWatermark, offset)) }
             try deleteRecordsAsLeader(below: offset)
         } catch {
             storageFailed(error)

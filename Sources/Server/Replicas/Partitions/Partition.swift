@@ -34,8 +34,13 @@ package final class Partition {
     /// The partition's leader, epochs, replicas and ISR, as last applied to this replica.
     package private(set) var assigned: ReplicaAssignmentState
 
-    /// The replica's role, with the state that exists only in that role.
-    var roleState: RoleState
+    /// The leader state machine, or nil if this replica has another role. The roles are not cases of an enum, because
+    /// Swift copies an enum's payload for each access, and each Produce request accesses this state several times.
+    package var leader: LeaderReplica?
+    /// The follower state machine, or nil if this replica has another role.
+    package var follower: FollowerReplica?
+    /// The high watermark while the replica is neither a leader nor a follower.
+    var idleHighWatermark: Offset
     /// The `TailBatchCache` handle of the last batch appended as leader, if that batch was small enough to cache.
     var tailBatchHandle: TailBatchCache.Handle?
     /// The highest high watermark that the checkpoint file may contain, including the writes in flight. It does not
@@ -82,7 +87,7 @@ package final class Partition {
         context = replicaManager.context
         maxCheckpointedHighWatermark = highWatermark
         let known = min(max(highWatermark, log.logStartOffset), log.logEndOffset)
-        roleState = .idle(highWatermark: known)
+        idleHighWatermark = known
         log.highWatermarkAdvanced(to: known)
     }
 
@@ -202,7 +207,7 @@ package final class Partition {
         }
         // A re-elected leader does not truncate, so its waiting produce requests can commit in the new epoch.
         if leader == nil { stepDown() }
-        roleState = .leader(
+        setLeaderRole(
             LeaderReplica(
                 id: context.nodeID, state: state, logEnd: log.logEndOffset,
                 durableEnd: acknowledgeableEnd,
@@ -223,7 +228,7 @@ package final class Partition {
         }
         let known = highWatermark
         stepDown()
-        roleState = .follower(
+        setFollowerRole(
             FollowerReplica(
                 state: state, logEnd: log.logEndOffset, acknowledgedEnd: acknowledgeableEnd,
                 highWatermark: known))
@@ -238,7 +243,7 @@ package final class Partition {
     private func stepDown() {
         endRebuild()
         let (wasLeader, wasFollower) = (leader != nil, follower != nil)
-        roleState = .idle(highWatermark: highWatermark)
+        setIdleRole(highWatermark: highWatermark)
         if wasLeader {
             (uncommittedAckEnd, pendingLogStart) = (.zero, nil)
             replicaManager.corruptionListener?.endLeadershipTransfer(of: key)
