@@ -39,6 +39,9 @@ struct AcknowledgementTimer: Equatable, Sendable {
         roundStart = isBehind ? now : nil
     }
 
+    /// True if no round is in progress, and every finished round has been read.
+    var isIdle: Bool { roundStart == nil && count == 0 }
+
     /// True if the next reading is a new measurement.
     func hasMeasurement(at now: Instant) -> Bool { count > 0 || unfinishedRound(at: now) != nil }
 

@@ -253,6 +253,12 @@ public struct LeaderReplica: Sendable {
     /// The delay before a slow leader repeats a leadership transfer. Apache Kafka's controllers reject every attempt.
     static let slowHandOverBackoff = Duration.seconds(10)
 
+    /// True if a replica has unacknowledged records, or a latency that `takeLatencies` has not returned yet. While
+    /// this value is false, `takeLatencies` returns an empty list.
+    public var isMeasuringLatencies: Bool {
+        !ownTimer.isIdle || followers.contains { !$0.timer.isIdle }
+    }
+
     /// Returns the latencies of the replicas since the previous call, or an empty list if the partition was idle.
     public mutating func takeLatencies(now: Instant) -> [ReplicaLatency] {
         guard

@@ -213,6 +213,21 @@ struct SlowReplicaRemovalTests {
         #expect(it.takeLatencies(now: at(18)).map(\.isCurrent) == [false, false, true])
     }
 
+    @Test func `a leader measures latencies until all replicas have acknowledged and were read`() {
+        var it = leader()
+        #expect(!it.isMeasuringLatencies)
+        it.appended(upTo: 5, now: at(10))
+        _ = it.acknowledgedBySelf(upTo: 5, now: at(10))
+        _ = it.followerFetched(2, brokerEpoch: .none, from: 5, isEligible: true, now: at(10))
+        _ = it.followerFetched(3, brokerEpoch: .none, from: 0, isEligible: true, now: at(10))
+        _ = it.takeLatencies(now: at(11))
+        #expect(it.isMeasuringLatencies, "follower 3 is still behind")
+        _ = it.followerFetched(3, brokerEpoch: .none, from: 5, isEligible: true, now: at(12))
+        #expect(it.isMeasuringLatencies, "the round of follower 3 has not been read")
+        _ = it.takeLatencies(now: at(13))
+        #expect(!it.isMeasuringLatencies)
+    }
+
     @Test
     func `slow replicas leave the ISR only if at least two other members satisfy the minimum`() {
         let cases: [(slow: [BrokerID], minInSync: Int, proposed: [BrokerID]?)] = [

@@ -249,6 +249,7 @@ extension Partition {
     func appendedAsLeader(bytes: Int, records: Int) {
         let end = log.logEndOffset
         leader?.appended(upTo: end, now: context.loop.now)
+        replicaManager.trackLatencies(of: self)
         context.metrics.recordAppend(topic: name.topic, bytes: bytes, records: records)
         syncIfNeeded()
         fetchWatches.fireFollowers()

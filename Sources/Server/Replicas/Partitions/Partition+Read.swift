@@ -86,6 +86,7 @@ extension Partition {
         else { return nil }
         switch outcome {
         case .recorded(let moved, let change):
+            replicaManager.trackLatencies(of: self)
             leader?.followerReported(follower, logStart: target.logStartOffset)
             let isLogEmpty = target.fetchOffset <= max(target.logStartOffset, log.earliestOffset)
             leader?.trackCopy(of: follower, isLogEmpty: isLogEmpty, now: context.loop.now)

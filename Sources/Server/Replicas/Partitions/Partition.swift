@@ -65,6 +65,8 @@ package final class Partition {
     package var sharePartitions: [any PartitionLogListener] = []
     /// The partition's sync state, managed by `GroupCommit`.
     var syncState = GroupCommit.SyncState.idle
+    /// True while the partition is in `ReplicaManager.measuredPartitions`.
+    var isMeasured = false
     /// True while the `flush.ms` timer is scheduled.
     private var isFlushArmed = false
     /// True after the log directory has failed. Reads and writes then return KAFKA_STORAGE_ERROR.
@@ -347,6 +349,7 @@ package final class Partition {
             {
                 highWatermarkMoved()
             }
+            replicaManager.trackLatencies(of: self)
         } else if follower != nil {
             follower?.acknowledged(upTo: min(end, log.logEndOffset))
             replicaManager.followerListener?.followerAdvanced(self)

@@ -7,6 +7,16 @@ internal import ServerCore
 
 /// The driver of `SlowReplicaDetector`, which keeps slow disks and links out of the ISRs (decision 0355).
 extension ReplicaManager {
+    /// Includes the partition in the next check if its leader is measuring a latency. Call this method after each event
+    /// that can start a replica's round: an append, the leader's own acknowledgement, and a follower's fetch.
+    func trackLatencies(of partition: Partition) {
+        guard !partition.isMeasured, partition.leader?.isMeasuringLatencies == true,
+            context.node.slowReplicas.threshold != nil
+        else { return }
+        partition.isMeasured = true
+        measuredPartitions.append(partition)
+    }
+
     /// Passes the latencies of this shard's partitions to the detector, and removes the slow replicas from the ISRs.
     /// Called once a second on every shard. The call on the first shard also ends the detector's interval.
     package func checkSlowReplicas() {
@@ -26,8 +36,7 @@ extension ReplicaManager {
         let slow = monitor.current
         guard !slow.isEmpty else { return }
         var handOverCount = context.index
-        for partition in partitionsInOrder where partition.leader != nil {
-            let replicas = slowReplicas(of: partition, among: slow)
+        for (partition, replicas) in partitionsThatCanExclude(slow) {
             let change = partition.leader?.removeSlowReplicas(
                 replicas, successorIndex: handOverCount, now: now)
             guard let change else { continue }
@@ -44,15 +53,38 @@ extension ReplicaManager {
         return replicas.contains(follower) && partition.leader?.canExclude(replicas) == true
     }
 
-    /// Takes the measurements of all partitions that this shard leads, and updates the baselines of their followers.
+    /// Returns the partitions that this shard leads and whose ISRs have slow replicas that can be removed, sorted by
+    /// name. Idle partitions are included, so that their next writes do not wait for a slow replica.
+    private func partitionsThatCanExclude(_ slow: [SlowReplica])
+        -> [(partition: Partition, replicas: [BrokerID])]
+    {
+        let brokers = slow.map(\.location.broker)
+        var found: [(partition: Partition, replicas: [BrokerID])] = []
+        for partition in partitions.values
+        where partition.leader?.inSyncReplicas.contains(where: brokers.contains) == true {
+            let replicas = slowReplicas(of: partition, among: slow)
+            guard !replicas.isEmpty, partition.leader?.canExclude(replicas) == true else {
+                continue
+            }
+            found.append((partition, replicas))
+        }
+        return found.sorted { $0.partition.name < $1.partition.name }
+    }
+
+    /// Takes the measurements of the partitions in `measuredPartitions`, and updates the baselines of their followers.
     /// Returns the partitions in which a replica's latency reaches `latencyMin`, sorted by name.
     private func takeMeasurements(atLeast latencyMin: Duration, now: Instant)
         -> [(partition: Partition, latencies: [ReplicaLatency])]
     {
         var measured: [(partition: Partition, latencies: [ReplicaLatency])] = []
         var totals: [BrokerID: (latency: Duration, count: Int)] = [:]
-        for partition in partitions.values {
+        let tracked = measuredPartitions
+        measuredPartitions = []
+        for partition in tracked {
+            partition.isMeasured = false
             guard let latencies = partition.leader?.takeLatencies(now: now) else { continue }
+            // A replica that hangs causes no further event, so a partition with an unfinished round stays listed.
+            trackLatencies(of: partition)
             for reading in latencies where reading.isCurrent && reading.replica != context.nodeID {
                 let total = totals[reading.replica] ?? (.zero, 0)
                 totals[reading.replica] = (total.latency + reading.latency, total.count + 1)

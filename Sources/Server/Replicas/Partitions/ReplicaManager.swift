@@ -30,6 +30,8 @@ package final class ReplicaManager {
     /// The bytes of records that the current read may still copy into its response.
     var copyAllowance = ReplicaManager.copiedBytesMax
     var tailBatchCache = TailBatchCache()
+    /// The partitions whose latencies the next `checkSlowReplicas` reads. Each partition is listed at most once.
+    var measuredPartitions: [Partition] = []
     /// The partitions whose settings changed in the metadata update that is being applied.
     var partitionsWithNewSettings: [Partition] = []
     package private(set) lazy var descriptors = FileDescriptorLimiter(self)
