@@ -192,9 +192,7 @@ public final class Node: Sendable {
 
     /// Returns the index of the shard that owns a partition. The mapping is fixed for the lifetime of the process.
     public func shardIndex(of key: PartitionKey) -> Int {
-        // Topic IDs are random, so topics spread evenly. A topic's partitions are assigned round-robin.
-        let spread = key.topicID.uuid.low &+ UInt64(UInt32(bitPattern: key.partition))
-        return Int(spread % UInt64(world.dataLoops.count))
+        key.shardIndex(shardCount: world.dataLoops.count)
     }
 }
 
