@@ -134,10 +134,7 @@ enum ServerStart {
         let tieredStorage = try TieredStorageSetup(configuration)
         try checkCompatibility(configuration, transport, log: logging.log("storage"))
         let metadataLoop = try EpollLoop(name: "metadata")
-        var dataLoops: [EpollLoop] = []
-        for index in 0..<max(2, min(HostProcess.processorCount, memory.dataLoopsMax)) {
-            dataLoops.append(try EpollLoop(name: "data-\(index)", sharesThreads: true))
-        }
+        let dataLoops = try makeDataLoops(configuration, memory)
         let controllerLoop = try configuration.isController ? EpollLoop(name: "controller") : nil
         let servesHTTP = configuration.httpListener != nil || configuration.metricsListener != nil
         let httpLoop = try servesHTTP ? EpollLoop(name: "http") : nil
@@ -186,6 +183,15 @@ enum ServerStart {
         metadataLoop.join()
         child.supervisor.stop()
         return Self.status.withLock { $0 ?? 1 }
+    }
+
+    private static func makeDataLoops(_ configuration: NodeConfiguration, _ memory: MemoryPlan)
+        throws -> [EpollLoop]
+    {
+        let count = memory.dataLoopCount(
+            configured: configuration.settings.text("num.event.loops").flatMap { Int($0) },
+            processorCount: HostProcess.processorCount)
+        return try (0..<count).map { try EpollLoop(name: "data-\($0)", sharesThreads: true) }
     }
 
     /// Starts the HTTP server for `/metrics`, `/ready` and `/live`. See `BrokerServer.HTTPServerStarter`.

@@ -24,10 +24,10 @@ class SingleNode(unittest.TestCase):
             share_coordinator_state_topic_min_isr=1,
             share_coordinator_state_topic_num_partitions=2,
             offsets_topic_num_partitions=2,
+            num_event_loops=3,
         )
         cls.addClassCleanup(cls.cluster.stop)
         node = cls.cluster.nodes[1]
-        node.prefix = ["env", "MARTLET_PROCESSORS=3"]
         node.write_config(log_dirs=",".join(os.path.join(node.directory, name) for name in ("data", "other")))
         cls.cluster.start()
 

@@ -13,6 +13,25 @@ struct MemoryPlanTests {
         #expect(!plan.isSmall && plan.socketBufferBytes == nil)
     }
 
+    @Test(arguments: [(1, 2), (2, 2), (12, 12), (32, 32), (192, 32)])
+    func `a node has one data loop per processor, but at least 2 and at most 32`(
+        processorCount: Int, expected: Int
+    ) {
+        let plan = MemoryPlan.unlimited
+        #expect(plan.dataLoopCount(configured: nil, processorCount: processorCount) == expected)
+    }
+
+    @Test(arguments: [1, 8, 64])
+    func `the configured number of data loops overrides the number of processors`(count: Int) {
+        #expect(MemoryPlan.unlimited.dataLoopCount(configured: count, processorCount: 4) == count)
+    }
+
+    @Test(arguments: [nil, 16])
+    func `a memory limit lowers the number of data loops`(configured: Int?) {
+        let plan = MemoryPlan(limit: 192 << 20)
+        #expect(plan.dataLoopCount(configured: configured, processorCount: 16) == 4)
+    }
+
     @Test(arguments: [1, 96 << 20, 768 << 20, 48 << 30])
     func `the budgets fit into the memory limit and allow a batch of the default size`(limit: Int)
         throws

@@ -58,6 +58,11 @@ extension SettingTables {
                 "message.max.bytes", 1_048_588, valid: .atLeast(0), update: .clusterWide,
                 "Maximum size of a record batch."),
             .int(
+                "num.event.loops", nil, valid: .within(1...256),
+                "Martlet only. Number of event loops that serve clients and own partitions. Defaults "
+                    + "to the number of processors, but at least 2 and at most 32. A memory limit can "
+                    + "lower the number."),
+            .int(
                 "num.io.threads", 8, valid: .atLeast(1), update: .clusterWide,
                 "Number of request handler threads in Kafka. Martlet accepts it, but handles "
                     + "requests on its event loops."),

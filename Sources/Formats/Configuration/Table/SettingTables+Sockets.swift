@@ -51,8 +51,8 @@ extension SettingTables {
             ),
             .int(
                 "num.network.threads", 3, valid: .atLeast(1), update: .clusterWide,
-                "Number of network threads in Kafka. Martlet accepts it, but runs one event loop "
-                    + "per processor."),
+                "Number of network threads in Kafka. Martlet accepts it, but serves connections on "
+                    + "its event loops (num.event.loops)."),
             .long(
                 "queued.max.request.bytes", -1,
                 "Maximum bytes of client requests in memory before the broker stops reading. -1 "

@@ -9,7 +9,7 @@ extension SettingTables {
     /// The broker settings that Martlet validates and ignores, grouped by reason.
     public static let withoutEffect: [(reason: String, names: [String])] = [
         (
-            "Martlet runs one event loop per processor and has no thread pools to size",
+            "Martlet does this work on its event loops, whose number num.event.loops sets",
             [
                 "background.threads", "group.coordinator.threads", "log.cleaner.threads",
                 "num.io.threads", "num.network.threads", "num.replica.alter.log.dirs.threads",

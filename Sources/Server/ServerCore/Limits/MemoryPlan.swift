@@ -16,6 +16,9 @@ public struct MemoryPlan: Sendable {
     static let bytesPerConnection = 32 << 10
     /// The estimated memory of one partition in a fetch session.
     static let bytesPerSessionPartition = 256
+    /// The range of the default number of data loops. Each loop has its own replica fetchers, so more loops raise the
+    /// cost of the same traffic, and a container without a CPU limit sees all processors of its host.
+    private static let defaultDataLoopCounts = 2...32
 
     /// The bytes that the broker process may use, or nil if it has no limit.
     public let limit: Int?
@@ -43,7 +46,16 @@ public struct MemoryPlan: Sendable {
     public var stateThresholdBytes: Int? { limit.map { $0 / 8 * 7 } }
 
     /// The largest number of data loops. Each loop has its own buffers and caches.
-    public var dataLoopsMax: Int { max(share(48) >> 20, 2) }
+    var dataLoopsMax: Int { max(share(48) >> 20, 2) }
+
+    /// Returns the number of data loops of a node (decision 0510).
+    ///
+    /// - Parameter configured: The value of `num.event.loops`, or nil if that setting is unset.
+    public func dataLoopCount(configured: Int?, processorCount: Int) -> Int {
+        let range = Self.defaultDataLoopCounts
+        let byDefault = min(max(processorCount, range.lowerBound), range.upperBound)
+        return min(configured ?? byDefault, dataLoopsMax)
+    }
 
     /// The largest number of connections to the broker listeners, unless `max.connections` is set.
     public var connectionsMax: Int {

@@ -45,6 +45,7 @@ extension Node {
                 "connectionsMax": connectionsMax,
             ])
         let lowered = [
+            ("num.event.loops", memory.dataLoopsMax),
             ("socket.request.max.bytes", memory.requestSizeMax),
             ("log.cleaner.dedupe.buffer.size", memory.cleanerBytes),
             ("replica.fetch.response.max.bytes", memory.replicaFetchBytes),
