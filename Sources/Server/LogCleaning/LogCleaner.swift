@@ -8,7 +8,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// The log compactor of one event loop, like Kafka's `LogCleaner`. It selects the log that most needs compaction,
-/// compacts it on the directory's background thread in 1 MiB steps, and swaps in the new segments. Confined to the
+/// compacts it on the directory's cleaner threads in 1 MiB steps, and swaps in the new segments. Confined to the
 /// loop.
 ///
 /// Each loop compacts one log per directory at a time and selects the next as soon as that one is done. If no log needs
@@ -93,7 +93,11 @@ package final class LogCleaner {
         metrics.recordCheck(
             in: directory.id, dirtiest: dirtiest, longest: longest,
             uncleanable: uncleanable.values.count { $0 == directory.id })
-        if let best, !context.isDeletionHeld { begin(best.partition, best.dirtiness) }
+        // As in Kafka, a broker without cleaner threads compacts no log.
+        guard let best, !context.isDeletionHeld,
+            context.brokerSettings.int("log.cleaner.threads") > 0
+        else { return }
+        begin(best.partition, best.dirtiness)
     }
 
     /// Orders logs by how overdue their compaction is, then by dirty ratio.
@@ -150,7 +154,7 @@ package final class LogCleaner {
     private func step(_ run: Compaction) {
         let job = run.job
         let bound = LoopBound((self, run), on: context.loop)
-        run.directory.background.perform {
+        run.partition.runOnCleanerThread(in: run.directory) {
             let outcome: Result<SegmentRewriteJob.Progress, LogError>
             do throws(LogError) {
                 outcome = .success(try job.step())
@@ -252,7 +256,7 @@ package final class LogCleaner {
         context.node.cleaningMemory.release(run.memory)
         let (job, log) = (run.job, context.node.log)
         let path = run.directory.path
-        run.directory.background.perform {
+        run.partition.runOnCleanerThread(in: run.directory) {
             do throws(LogError) {
                 try job.discard()
             } catch {

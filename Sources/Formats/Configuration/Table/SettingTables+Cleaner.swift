@@ -35,8 +35,8 @@ extension SettingTables {
                 "Minimum time that a record stays uncompacted."),
             .int(
                 "log.cleaner.threads", 1, valid: .atLeast(0), update: .clusterWide,
-                "Number of log cleaner threads in Kafka. Martlet accepts it, but runs one per log directory."
-            ),
+                "Number of threads per log directory that compact, scrub and repair logs. The "
+                    + "value 0 disables compaction."),
         ]
     }
 }

@@ -11,9 +11,9 @@ extension SettingTables {
         (
             "Martlet does this work on its event loops, whose number num.event.loops sets",
             [
-                "background.threads", "group.coordinator.threads", "log.cleaner.threads",
-                "num.io.threads", "num.network.threads", "num.replica.alter.log.dirs.threads",
-                "num.replica.fetchers", "queued.max.requests", "share.coordinator.threads",
+                "background.threads", "group.coordinator.threads", "num.io.threads",
+                "num.network.threads", "num.replica.alter.log.dirs.threads", "num.replica.fetchers",
+                "queued.max.requests", "share.coordinator.threads",
             ]
         ),
         (

@@ -17,8 +17,10 @@ package final class LogDirectoryHandle: Sendable {
     package let path: String
     /// The thread for syncs and checkpoints. Acknowledgements wait for it, and it is monitored for stalls.
     package let flusher: any Flusher
-    /// The thread for slow background work, such as file deletion and compaction.
+    /// The thread for slow background work, such as deleting and copying files.
     package let background: any Flusher
+    /// The threads for compaction, scrubbing and repair.
+    package let cleanerThreads: CleanerThreadPool
     /// The journal, which makes small appends durable. A handle without a journal syncs the segments for every commit.
     package let journal: Journal?
     /// The logs of deleted topics that this directory retains.
@@ -36,10 +38,13 @@ package final class LogDirectoryHandle: Sendable {
     private let storedReserve = Mutex<DiskReserve?>(nil)
     private let isSyncDue = Atomic<Bool>(false)
 
+    /// - Parameter makeCleanerThread: Creates a cleaner thread. If it is nil, the background thread does that work.
     init(
         id: DirectoryID, path: String, flusher: any Flusher, background: any Flusher,
-        journal: Journal? = nil
+        journal: Journal? = nil, makeCleanerThread: (@Sendable () -> any Flusher)? = nil
     ) {
+        cleanerThreads = CleanerThreadPool(
+            after: background, makeThread: makeCleanerThread ?? { background })
         self.journal = journal
         self.id = id
         self.path = path

@@ -52,7 +52,7 @@ extension LogScrubber {
         otherwise: @escaping (LogScrubber) -> Void
     ) {
         let (bound, scan) = (LoopBound((self, run, otherwise), on: context.loop), run.scan)
-        run.partition.directory.background.perform {
+        run.partition.runOnCleanerThread {
             let result = Result { () throws(LogError) in try scan.repairHeader() }
             bound.post { scrubber, run, otherwise in
                 guard !scrubber.context.isClosed else { return }

@@ -10,7 +10,7 @@ internal import Telemetry
 
 /// A background verifier for the logs of one event loop. It rereads inactive segments at a limited rate, one at a time
 /// per directory, compares follower segments with the leader's, and repairs corrupt segments from an intact replica.
-/// Confined to the loop, with disk I/O on each directory's background thread.
+/// Confined to the loop, with disk I/O on each directory's cleaner threads.
 ///
 /// A leader with a corrupt range first transfers its leadership to an intact ISR member. A follower repairs the range
 /// from its leader. A leader that could not transfer its leadership repairs the range from the other replicas. If no
@@ -208,7 +208,7 @@ final class LogScrubber {
     private func step(_ run: SegmentScrub) {
         let bound = LoopBound((self, run), on: context.loop)
         let scan = run.scan
-        run.partition.directory.background.perform {
+        run.partition.runOnCleanerThread {
             var read = scan
             let outcome: Result<SegmentIntegrityScan.Progress, LogError>
             do throws(LogError) {

@@ -10,7 +10,7 @@ internal import Telemetry
 
 /// The rewrite of one corrupt segment. Intact batches come from the local file, and the rest are fetched from the other
 /// replicas, which are tried in turn. Confined to the partition's event loop, with disk I/O on the directory's
-/// background thread.
+/// cleaner threads.
 final class SegmentRepair {
     enum Outcome {
         case repaired
@@ -76,7 +76,7 @@ final class SegmentRepair {
         }
     }
 
-    /// Runs the next step of the repair job on the background thread.
+    /// Runs the next step of the repair job on a cleaner thread.
     func step() {
         let job = job
         runInBackground { () throws(LogError) in
@@ -91,7 +91,7 @@ final class SegmentRepair {
         then: @escaping @Sendable (SegmentRepair, Result<Value, LogError>) -> Void
     ) {
         let bound = LoopBound(self, on: context.loop)
-        partition.directory.background.perform {
+        partition.runOnCleanerThread {
             let outcome: Result<Value, LogError>
             do throws(LogError) {
                 outcome = .success(try work())
@@ -230,7 +230,7 @@ final class SegmentRepair {
             partition.storageFailed(error)
         }
         let (job, log, path) = (job, context.node.log, partition.directory.path)
-        partition.directory.background.perform {
+        partition.runOnCleanerThread {
             do throws(LogError) {
                 try job.discard()
             } catch {

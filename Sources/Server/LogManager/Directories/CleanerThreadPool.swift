@@ -1,0 +1,81 @@
+package import Model
+internal import Ports
+internal import Synchronization
+
+/// The threads of one log directory that compact, scrub and repair logs (`log.cleaner.threads`, decision 0510).
+/// A thread starts on its first use. Usable from any thread.
+///
+/// The pool runs the steps of different logs in parallel, and keeps two orders:
+///
+/// - The steps of one log run in order, even if the number of threads changes. An aborted job therefore removes its
+///   `.cleaned` files before the next job creates files with the same names.
+/// - A step starts after the work that the directory's background thread has already queued. A compaction therefore
+///   cannot drop a tombstone while the removal of a segment with the deleted value is still pending.
+///
+/// The queues need no limit, because each job has one step in flight, and each data loop runs few jobs at a time.
+package final class CleanerThreadPool: Sendable {
+    private struct State {
+        /// The started threads, each with its number of queued or running steps.
+        var threads: [(flusher: any Flusher, stepCount: Int)] = []
+        /// The logs with queued or running steps. The key is the name, because a recreated topic reuses the paths.
+        var logs: [TopicPartition: (thread: Int, stepCount: Int)] = [:]
+
+        /// Returns the index of the least busy thread below `threadCount`, or nil if another thread should start.
+        func leastBusyThread(threadCount: Int) -> Int? {
+            let best = threads.indices.prefix(threadCount).min {
+                threads[$0].stepCount < threads[$1].stepCount
+            }
+            guard let best, threads[best].stepCount == 0 || threads.count >= threadCount else {
+                return nil
+            }
+            return best
+        }
+    }
+
+    private let background: any Flusher
+    private let makeThread: @Sendable () -> any Flusher
+    private let state = Mutex(State())
+
+    init(after background: any Flusher, makeThread: @escaping @Sendable () -> any Flusher) {
+        self.background = background
+        self.makeThread = makeThread
+    }
+
+    /// Runs one blocking step for the log `name`.
+    ///
+    /// - Parameter threadCount: The current value of `log.cleaner.threads`. The value 0 disables only compaction, so
+    ///   the pool then uses one thread.
+    package func perform(
+        for name: TopicPartition, threadCount: Int, _ step: @escaping @Sendable () -> Void
+    ) {
+        background.perform { [self] in
+            assignThread(to: name, threadCount: max(threadCount, 1)).perform { [self] in
+                step()
+                stepEnded(of: name)
+            }
+        }
+    }
+
+    /// Runs on the background thread, because creating a thread opens the log directory, which can block.
+    private func assignThread(to name: TopicPartition, threadCount: Int) -> any Flusher {
+        state.withLock { state in
+            let index =
+                state.logs[name]?.thread ?? state.leastBusyThread(threadCount: threadCount)
+                ?? state.threads.count
+            if index == state.threads.count { state.threads.append((makeThread(), 0)) }
+            state.threads[index].stepCount += 1
+            state.logs[name, default: (index, 0)].stepCount += 1
+            return state.threads[index].flusher
+        }
+    }
+
+    private func stepEnded(of name: TopicPartition) {
+        state.withLock { state in
+            guard let (thread, stepCount) = state.logs[name] else {
+                preconditionFailure("a log with a running step must have a thread")
+            }
+            state.threads[thread].stepCount -= 1
+            state.logs[name] = stepCount > 1 ? (thread, stepCount - 1) : nil
+        }
+    }
+}
