@@ -33,6 +33,8 @@ public struct ClusterSpec: Sendable {
     /// If true, controller listeners have their own event loop, as in a real process. Otherwise they share the
     /// data-plane event loops, so that existing regression seeds replay unchanged.
     public var hasControllerListenerLoop = false
+    /// If true, the seed chooses the numbers of data loops and cleaner threads (`ThreadCounts`).
+    public var variesThreadCounts = false
     /// Lines of `server.properties` for all nodes.
     public var settings: [String] = []
     /// Additional `server.properties` lines for broker-only nodes.

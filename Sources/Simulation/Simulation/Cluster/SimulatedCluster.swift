@@ -54,6 +54,7 @@ public final class SimulatedCluster {
             SimulatedNode(
                 member, of: plan,
                 configuration: Self.configuration(of: member, in: plan, seed: seed),
+                threadCounts: ThreadCounts(of: member, in: plan, seed: seed),
                 network: network, seed: random.next(), checker: checker, timeline: timeline)
         }
         self.random = random
@@ -76,9 +77,11 @@ public final class SimulatedCluster {
         of member: ClusterSpec.Member, in plan: ClusterSpec, seed: UInt64
     ) -> NodeConfiguration {
         let journal = "log.journal.bytes=\(journalSizes[Int(seed % UInt64(journalSizes.count))])"
+        let threads = ThreadCounts(of: member, in: plan, seed: seed)
+        let cleaner = "log.cleaner.threads=\(threads.cleanerThreadCount)"
         do {
             let properties = try Properties(
-                parsing: ([journal] + plan.lines(for: member)).joined(separator: "\n"))
+                parsing: ([journal, cleaner] + plan.lines(for: member)).joined(separator: "\n"))
             return try NodeConfiguration.parse(
                 properties, hostName: member.host)
         } catch {
@@ -112,6 +115,7 @@ public final class SimulatedCluster {
             id: original.id, role: .broker, duplicateNumber: duplicates.count + 1)
         let duplicate = SimulatedNode(
             member, of: plan, configuration: Self.configuration(of: member, in: plan, seed: seed),
+            threadCounts: ThreadCounts(of: member, in: plan, seed: seed),
             network: network, seed: random.next(), checker: checker, timeline: timeline)
         timeline.add("host \(member.host) is a duplicate of node \(original.id.rawValue)")
         if isClone {

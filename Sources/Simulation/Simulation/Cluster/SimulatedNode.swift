@@ -17,8 +17,6 @@ internal import TieredStorage
 public final class SimulatedNode: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
-    static let dataLoops = 2
-
     public let id: BrokerID
     public let role: ClusterSpec.Role
     public let disk: SimulatedDisk
@@ -42,7 +40,8 @@ public final class SimulatedNode: @unchecked Sendable {
     private(set) var incarnation = 0
     private var process: SimulatedProcess?
     private let hasListenerLoop: Bool
-    /// The server and event loops of each process that has run on this node.
+    private var threadCounts: ThreadCounts
+    /// The server and event loops of each process that has run on this node. The data loops come first.
     private var servers: [(server: BrokerServer, loops: [SimulatedLoop])] = []
     /// The bucket of the node's tiered storage, or nil if the node has no tiered storage.
     var objectStore: SimulatedObjectStore?
@@ -59,8 +58,10 @@ public final class SimulatedNode: @unchecked Sendable {
 
     init(
         _ member: ClusterSpec.Member, of plan: ClusterSpec, configuration: NodeConfiguration,
-        network: SimulatedNetwork, seed: UInt64, checker: InvariantChecker, timeline: Timeline
+        threadCounts: ThreadCounts, network: SimulatedNetwork, seed: UInt64,
+        checker: InvariantChecker, timeline: Timeline
     ) {
+        self.threadCounts = threadCounts
         host = member.host
         isDuplicate = member.duplicateNumber != nil
         directories = plan.directories
@@ -174,17 +175,18 @@ public final class SimulatedNode: @unchecked Sendable {
         let process = SimulatedProcess(host: host, time: time, clock: clock)
         self.process = process
         disk.processStarts()
-        let loops = (0...Self.dataLoops + (hasListenerLoop ? 1 : 0)).map { index in
+        let loopCount = threadCounts.nextLoopCount()
+        let loops = (0...loopCount + (hasListenerLoop ? 1 : 0)).map { index in
             SimulatedLoop(process, number: loopNumber(index))
         }
-        let dataLoops = Array(loops[..<Self.dataLoops])
-        let metadataLoop = loops[Self.dataLoops]
+        let dataLoops = Array(loops[..<loopCount])
+        let metadataLoop = loops[loopCount]
         let world = NodeEnvironment(
             fileSystem: SimulatedFileSystem(disk, process),
             transport: SimulatedTransport(network, process),
             entropy: SimulatedEntropy(seed: entropy.next()), dataLoops: dataLoops,
             metadataLoop: metadataLoop, controllerListenerLoop: hasListenerLoop ? loops.last : nil)
-        timeline.add("node \(id.rawValue) starts, incarnation \(incarnation)")
+        timeline.add("node \(id.rawValue) starts, incarnation \(incarnation), \(loopCount) loops")
         do throws(StartError) {
             let server = try BrokerServer.start(
                 configuration, world: world, logging: logging(), metrics: metrics,
@@ -209,7 +211,8 @@ public final class SimulatedNode: @unchecked Sendable {
     /// Runs `work` at once on behalf of the metadata loop, if the node is running. `work` must change nothing.
     func runOnMetadataLoop(_ work: (BrokerServer) -> Void) {
         guard isRunning, let (server, loops) = servers.last else { return }
-        _ = time.run(as: loops[Self.dataLoops]) { work(server) }
+        let metadataLoop = loops[loops.count - (hasListenerLoop ? 2 : 1)]
+        _ = time.run(as: metadataLoop) { work(server) }
     }
 
     /// Returns the node's view of the cluster for the health model, or nil if the node is not running.
@@ -227,7 +230,7 @@ public final class SimulatedNode: @unchecked Sendable {
     }
 
     private func loopNumber(_ index: Int) -> UInt64 {
-        UInt64(id.rawValue) * 1_000_000 + UInt64(incarnation) * 10 + UInt64(index)
+        UInt64(id.rawValue) * 1_000_000 + UInt64(incarnation) * 100 + UInt64(index)
     }
 
     private func logging() -> Logging {

@@ -68,6 +68,7 @@ public final class ConsumerGroupScenario {
                 "group.streams.num.standby.replicas=1",
             ]
         }
+        plan.variesThreadCounts = true
         let cluster = SimulatedCluster(seed: seed, plan)
         self.cluster = cluster
         cluster.beginRun(recordsTimeline: recordsTimeline)

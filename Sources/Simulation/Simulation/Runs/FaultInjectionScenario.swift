@@ -67,6 +67,7 @@ public final class FaultInjectionScenario {
         if let count = size.nodeCount { plan.members = ClusterSpec.combined(count).members }
         let changesVoters = features.changesVoters && plan.controllers.count >= 3
         if changesVoters { plan.hasDynamicQuorum = true }
+        plan.variesThreadCounts = true
         let cluster = SimulatedCluster(seed: seed, plan)
         self.cluster = cluster
         cluster.timeline.isRecording = recordsTimeline

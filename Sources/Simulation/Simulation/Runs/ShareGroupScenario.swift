@@ -63,6 +63,7 @@ public final class ShareGroupScenario {
             "group.share.min.session.timeout.ms=5000", "group.share.session.timeout.ms=5000",
             "group.share.initialize.retry.interval.ms=1000",
         ]
+        plan.variesThreadCounts = true
         let cluster = SimulatedCluster(seed: seed, plan)
         self.cluster = cluster
         cluster.beginRun(recordsTimeline: recordsTimeline)

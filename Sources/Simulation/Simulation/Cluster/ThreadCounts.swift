@@ -1,0 +1,39 @@
+internal import Model
+
+/// The numbers of data loops and cleaner threads of one simulated node.
+///
+/// The numbers come from their own random stream, so they change no other choice of a seed. In half of the seeds, all
+/// nodes have the same number of loops, as in most real clusters. In the other seeds, each node chooses another number
+/// whenever it starts.
+struct ThreadCounts {
+    /// The ranges of loop counts, from which a seed chooses uniformly. Small counts are frequent, because each loop
+    /// adds timers and replica fetchers to the cost of a seed.
+    private static let loopRanges =
+        Array(repeating: 1...2, count: 8) + Array(repeating: 2...4, count: 8)
+        + Array(repeating: 5...8, count: 3) + [9...32]
+    private static let streamSalt: UInt64 = 0x6c6f_6f70_7300_0000
+
+    /// The value of `log.cleaner.threads`.
+    let cleanerThreadCount: Int
+    /// The number of loops of every process, or nil if each process chooses its own number.
+    private let commonLoopCount: Int?
+    private var random: PRNG
+
+    /// Without `ClusterSpec.variesThreadCounts`, the node has two data loops and one cleaner thread.
+    init(of member: ClusterSpec.Member, in plan: ClusterSpec, seed: UInt64) {
+        let varies = plan.variesThreadCounts
+        var shared = PRNG(seed: seed ^ Self.streamSalt)
+        let common = shared.nextInt(2) == 0 ? Self.chooseLoopCount(&shared) : nil
+        commonLoopCount = varies ? common : 2
+        random = PRNG(seed: shared.next() &+ UInt64(member.id.rawValue))
+        cleanerThreadCount = varies ? 1 + random.nextInt(3) : 1
+    }
+
+    /// Returns the number of data loops of the node's next process.
+    mutating func nextLoopCount() -> Int { commonLoopCount ?? Self.chooseLoopCount(&random) }
+
+    private static func chooseLoopCount(_ random: inout PRNG) -> Int {
+        let range = loopRanges[random.nextInt(loopRanges.count)]
+        return range.lowerBound + random.nextInt(range.count)
+    }
+}
