@@ -328,7 +328,7 @@ debezium-bench: $(if $(BINARY),,build) python mysql ## change data capture again
 	for database in $(or $(DATABASES),postgres $$(test ! -x .build/mysql/bin/mysqld || echo mysql)); do \
 	  MARTLET_BINARY=$(abspath $(or $(BINARY),$(BUILD)/release/martlet)) PYTHONDONTWRITEBYTECODE=1 \
 	    KAFKA_HOME='$(KAFKA_HOME)' DEBEZIUM_HOME='$(DEBEZIUM_HOME)' PYTHONPATH=Tests/Integration \
-	    $(PYTHON) Tests/Interop/debezium_bench.py --database $$database $(if $(QUICK),--rows 50000 --rounds 1); \
+	    $(PYTHON) Tests/Interop/debezium_bench.py --database $$database $(if $(QUICK),--rows 50000 --verified-rows 50000 --rounds 1); \
 	done
 
 failover-bench: $(if $(BINARY),,build) python java ## failover per partition; KAFKA_HOME=… adds Apache Kafka; TRIALS=n JOBS=n FAULTS=… CLIENTS=… BINARY=…

@@ -2,20 +2,23 @@
 
 Both capture the same table of PostgreSQL or MySQL with JsonConverter. The first round warms up the JVM and is not
 reported. CPU time is that of the worker process alone. Without KAFKA_HOME and DEBEZIUM_HOME, only Martlet is measured.
-`make bench` and `make debezium-bench` run this script.
+Martlet's worker also checks a table, and repairs 0.3 % of its rows. A check should cost at most twice the CPU time of
+the snapshot, and a repair at most twice the CPU time of the check. `make bench` and `make debezium-bench` run this script.
 """
 
 import argparse
 import contextlib
+import json
 import os
 import statistics
+import subprocess
 import tempfile
 
 from confluent_kafka import TopicPartition
 
 import debezium
 import distribution
-from support.cluster import Cluster, run
+from support.cluster import BINARY, Cluster, run
 from support.connect.databases import MySQL, PostgreSQL, eventually
 from support.connect.standalone_worker import StandaloneWorker, TopicReader, peak_mebibytes
 
@@ -28,6 +31,8 @@ class PostgresWorkload:
         total numeric(12,2), paid boolean, created timestamptz NOT NULL, reference uuid)"""
     ROWS = """INSERT INTO orders SELECT n, n % 1000, 'shipped', repeat(md5(n::text), 2), n / 7.0, n % 2 = 0,
         now() - n * interval '1.1 s', md5(n::text)::uuid FROM generate_series({}, {}) n;"""
+    UNLOGGED_UPDATE = """ALTER TABLE orders SET UNLOGGED; UPDATE orders SET status = 'lost' WHERE id % 1000 < 3;
+        ALTER TABLE orders SET LOGGED"""
 
     def __init__(self, cluster):
         self.server = PostgreSQL(cluster.port_base + 50)
@@ -44,6 +49,7 @@ class MySQLWorkload:
         WITH RECURSIVE numbers (n) AS (SELECT {} UNION ALL SELECT n + 1 FROM numbers WHERE n < {})
         SELECT n, n % 1000, 'shipped', repeat(md5(n), 2), round(n / 7, 2), n % 2 = 0, now(6) - INTERVAL n * 1.1 SECOND,
         bin_to_uuid(unhex(md5(n))) FROM numbers;"""
+    UNLOGGED_UPDATE = "SET sql_log_bin = 0; UPDATE orders SET status = 'lost' WHERE id % 1000 < 3"
 
     def __init__(self, cluster):
         options = (
@@ -66,6 +72,19 @@ def cpu_seconds(process):
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
+def wait_for_events(worker, name, workload, reader, total):
+    """Waits for the events of a connector. Requests to the worker would add to its CPU time, so this reads offsets."""
+    topic = workload.TOPIC.format(name)
+    eventually(
+        lambda: (
+            reader.topics(topic)
+            and reader.consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=60)[1] >= total
+        ),
+        lambda: f"{total} events: {worker.failure(name)}",
+        timeout=900,
+    )
+
+
 def measure(worker, name, workload, reader, rows):
     """Returns the rows per CPU-second of the snapshot and of the stream."""
     topic, server = workload.TOPIC.format(name), workload.server
@@ -73,15 +92,7 @@ def measure(worker, name, workload, reader, rows):
     def rate(action, total):
         start = cpu_seconds(worker.process)
         action()
-        # Requests to the worker would add to its CPU time, so this only watches the topic.
-        eventually(
-            lambda: (
-                reader.topics(topic)
-                and reader.consumer.get_watermark_offsets(TopicPartition(topic, 0), timeout=60)[1] >= total
-            ),
-            lambda: f"{total} events: {worker.failure(name)}",
-            timeout=900,
-        )
+        wait_for_events(worker, name, workload, reader, total)
         return rows / (cpu_seconds(worker.process) - start)
 
     server.sql(f"CREATE DATABASE {name}")
@@ -96,10 +107,39 @@ def measure(worker, name, workload, reader, rows):
     return snapshot, stream
 
 
+def measure_verification(worker, workload, reader, rows):
+    """Prints the CPU time of a snapshot, of a check of the same table, and of a repair that includes its own check."""
+    name, server = "verified", workload.server
+
+    def cost(action):
+        start = cpu_seconds(worker.process)
+        action()
+        return cpu_seconds(worker.process) - start
+
+    def snapshot():
+        worker.create(name, workload.settings(name))
+        wait_for_events(worker, name, workload, reader, rows)
+
+    def verify(*options):
+        command = [BINARY, "connect", "verify", name, "--url", worker.url, "--json", *options]
+        result = json.loads(subprocess.run(command, capture_output=True, timeout=3600).stdout)
+        assert result["outcome"] == "equal", result
+
+    server.sql(f"CREATE DATABASE {name}")
+    server.sql(f"{workload.TABLE}; {workload.ROWS.format(1, rows)}", name)
+    reading, check = cost(snapshot), cost(verify)
+    server.sql(workload.UNLOGGED_UPDATE, name)
+    repair = cost(lambda: verify("--repair", "--yes"))
+    print(f"{f'snapshot of {rows} rows, CPU-seconds':44}{reading:8.2f}")
+    print(f"{'check, CPU-seconds':44}{check:8.2f}{check / reading:8.2f} times the snapshot (target: at most 2)")
+    print(f"{'repair, CPU-seconds':44}{repair:8.2f}{repair / check:8.2f} times the check (target: at most 2)")
+
+
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--database", choices=WORKLOADS, default="postgres")
     parser.add_argument("--rows", type=int, default=300_000)
+    parser.add_argument("--verified-rows", type=int, default=1_000_000, help="the rows of the check and the repair")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--schemas", choices=["true", "false"], default="false", help="JsonConverter's schemas.enable")
     options = parser.parse_args()
@@ -143,6 +183,7 @@ def main():
             [*map(statistics.median, zip(*results[name][1:])), peak_mebibytes(worker.process)]
             for name, worker in workers.items()
         ]
+        measure_verification(workers["martlet"], workload, reader, options.verified_rows)
     print(f"{options.database:34}{'Martlet':>10}{'Debezium':>10}{'ratio':>8}")
     labels = "snapshot rows per CPU-second", "streamed rows per CPU-second", "peak memory, MiB"
     for label, ours, *theirs in zip(labels, *table):

@@ -59,6 +59,18 @@ final class MySQLTableReader: CapturedTableReader {
         try runCancellable { try ServerCheck(catalog: catalog).mayHideCapturedTables() }
     }
 
+    var writesTombstones: Bool { settings[CaptureKeys.writesTombstones] }
+
+    func omission(in name: String) throws(ConnectError) -> InconclusiveCause? {
+        let filter = [MySQLKeys.sourcesIncluded, MySQLKeys.sourcesExcluded].first { !settings[$0].isEmpty }
+        if let filter, settings[MySQLKeys.filtersRowsBySource] { return .omittedChanges(by: filter.name) }
+        let mode = settings[MySQLKeys.snapshotMode]
+        return try runCancellable {
+            try settings.common.omission(
+                in: requireName(name), readsExistingRows: mode.readsRows || mode.recoversHistory)
+        }
+    }
+
     func sampleEvent(of name: String) throws(ConnectError) -> ConnectRecord {
         try withScan(of: name, suffix: " LIMIT 1") { scan, origin in
             let table = scan.table
@@ -67,11 +79,7 @@ final class MySQLTableReader: CapturedTableReader {
                 _ = try scan.advance()
                 return first
             }
-            // The null values make all fields of the cached table optional, so later scans must not use that table.
-            source.discardCachedTable()
-            let nulls = [Range<Int>?](repeating: nil, count: table.converters.count)
-            let cells = try table.cells(of: [], ranges: nulls, hasBinaryJSON: false)
-            return try event(of: table.row(of: cells), in: table, origin: origin)
+            return try event(of: table.events.sampleRow, in: table, origin: origin)
         }
     }
 

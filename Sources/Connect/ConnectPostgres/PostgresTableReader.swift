@@ -49,12 +49,33 @@ final class PostgresTableReader: CapturedTableReader {
     /// PostgreSQL's catalog shows all tables to every user.
     func mayHideTables() -> Bool { false }
 
+    var writesTombstones: Bool { settings[CaptureKeys.writesTombstones] }
+
+    func omission(in name: String) throws(ConnectError) -> InconclusiveCause? {
+        try runCancellable {
+            let table = try requireTable(name).name
+            // Before PostgreSQL 15, the view has no column for the row filter.
+            let query: SQLStatement = """
+                SELECT NOT (pubinsert AND pubupdate AND pubdelete) OR to_jsonb(t) ->> 'rowfilter' IS NOT NULL
+                FROM pg_publication JOIN pg_publication_tables t USING (pubname)
+                WHERE pubname = \(settings[Keys.publication]) AND schemaname = \(table.schema)
+                    AND tablename = \(table.table)
+                """
+            if try catalog.connection.rows(query, count: 1).first?[0].isTrue == true {
+                return .omittedChanges(by: "the publication")
+            }
+            return try settings.common.omission(
+                in: table,
+                readsExistingRows: ![.noData, .never].contains(settings[Keys.snapshotMode]))
+        }
+    }
+
     func sampleEvent(of name: String) throws(ConnectError) -> ConnectRecord {
         try runCancellable {
             let table = try requireTable(name)
             var first: ConnectRecord?
             try read(table, limit: .rows(1)) { first = $0 }
-            return try first ?? eventWithoutValues(of: table)
+            return try first ?? eventWithSampleValues(of: table)
         }
     }
 
@@ -152,19 +173,19 @@ final class PostgresTableReader: CapturedTableReader {
         scanCatalog = connection
     }
 
-    /// Returns a snapshot event in which each column is null, or has a substitute value if it is NOT NULL.
-    private func eventWithoutValues(of table: PostgresCatalog.Table) throws -> ConnectRecord {
+    /// Returns a snapshot event for a table that has no rows.
+    private func eventWithSampleValues(of table: PostgresCatalog.Table) throws -> ConnectRecord {
         let definition = try catalog.definition(ofTable: table.id)
         let relation = Relation(
             id: table.id, name: table.name, columns: definition.columns.map(\.column))
         let captured = try catalog.capturedTable(relation, definition: definition)
-        let row = try captured.row(
-            Tuple(cells: relation.columns.map { _ in .null }), in: [], isOld: true)
         let source = writer.sourceField(
             EventSource(
                 marker: .incremental, time: writer.events.now &* 1_000,
                 lsn: .zero), table: table.name)
-        writer.events.write(.read, to: captured.events, rows: (nil, row), blocks: (source, .null))
+        writer.events.write(
+            .read, to: captured.events, rows: (nil, captured.events.sampleRow),
+            blocks: (source, .null))
         guard let event = writer.events.records.popLast()?.record else {
             throw PostgresConnection.unexpectedResult
         }

@@ -66,7 +66,7 @@ struct KeyHistoryTests {
                     ("a-", "a", .equal, .equal), ("ab", "a", differs, .equal),
                     ("cb", "ab c_", differs, .equal),
                     ("c-", "ab c_", .equal, differs), ("a", "ab", .equal, .equal),
-                    ("ab", "a?", differs, .undecided),
+                    ("ab", "a?", .hasPlaceholder, .hasPlaceholder),
                     ("a?", "a?", .equal, differs),
                 ]
         for (row, records, source, sink) in cases {

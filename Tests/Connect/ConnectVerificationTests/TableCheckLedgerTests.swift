@@ -4,12 +4,12 @@ import TextFormats
 @testable import ConnectVerification
 
 struct TableCheckLedgerTests {
-    private static let differs = TableCheckLedger.Outcome.differs(rows: 2, mayHaveExpired: false)
+    private static let differs = TableCheckLedger.Outcome.differs(rows: 2)
 
     private func verifiedLedger(_ tables: [String] = ["a", "b"]) -> TableCheckLedger {
         var ledger = TableCheckLedger()
         _ = ledger.update(
-            to: Dictionary(uniqueKeysWithValues: tables.map { ($0, "1") }), exemptions: [:])
+            to: Dictionary(uniqueKeysWithValues: tables.map { ($0, "1") }))
         for table in tables { ledger.record(.equal, of: table, ticket: ledger.ticket, now: 1_000) }
         return ledger
     }
@@ -42,10 +42,8 @@ struct TableCheckLedgerTests {
 
     @Test
     func `the status warns of a difference, and of an unverified table after a suspicious event`() {
-        let expired = TableCheckLedger.Outcome.differs(rows: 1, mayHaveExpired: true)
         let cases: [(event: String?, TableCheckLedger.Outcome, String)] = [
-            (nil, Self.differs, "a DIFFERS!"), (nil, expired, "a DIFFERS"),
-            ("DDL", expired, "a DIFFERS!"),
+            (nil, Self.differs, "a DIFFERS!"),
             (nil, .unverifiable("No key."), "a UNVERIFIED"),
             ("DDL", .unverifiable("No key."), "a UNVERIFIED!"),
             ("DDL", .failed("Locked."), "a CHECKING"),
@@ -82,7 +80,7 @@ struct TableCheckLedgerTests {
         ledger.requestCheck(of: "pending", because: "DDL")
         var later = try restored(ledger)
         let catalog = ["added": "1", "altered": "2", "differing": "1", "pending": "1", "same": "1"]
-        let removed = later.update(to: catalog, exemptions: [:])
+        let removed = later.update(to: catalog)
         #expect(removed == ["dropped"])
         let expected = [
             "added CHECKING, altered CHECKING, differing CHECKING!, pending CHECKING, same VERIFIED",
@@ -100,21 +98,42 @@ struct TableCheckLedgerTests {
         var later = try restored(ledger)
         let storedCount = later.entries.count
         _ = later.update(
-            to: Dictionary(uniqueKeysWithValues: names.map { ($0, "1") }), exemptions: [:])
+            to: Dictionary(uniqueKeysWithValues: names.map { ($0, "1") }))
         let due = later.dueTables(now: 0, interval: 0)
         #expect(ledger.stored(settingsDigest: "s").utf8.count < 17_000 && storedCount > 300)
         #expect(due.count + storedCount == 1_000)
     }
 
-    @Test func `a table whose topic is incomplete on purpose is checked only after an event`()
+    @Test func `a warning about lost events survives equal results and restarts until it is accepted`()
         throws
     {
-        var ledger = TableCheckLedger()
-        _ = ledger.update(to: ["a": "1"], exemptions: ["a": "No snapshot."])
+        var ledger = verifiedLedger()
+        ledger.requestCheck(of: "a", because: "DDL")
+        ledger.recordLostEvents(in: "a", because: "The slot was lost")
+        var summaries = [summary(ledger)]
         ledger = try restored(ledger)
-        let before = summary(ledger)
-        _ = ledger.update(to: ["a": "2"], exemptions: ["a": "No snapshot."])
-        #expect([before, summary(ledger)] == ["a UNVERIFIED", "a CHECKING"])
+        ledger.record(.equal, of: "a", ticket: ledger.ticket, now: 2_000)
+        summaries.append(summary(ledger))
+        ledger.acceptSuspicions()
+        #expect(
+            summaries + [summary(ledger)] == [
+                "a CHECKING!, b VERIFIED", "a UNVERIFIED!, b VERIFIED", "a VERIFIED, b VERIFIED",
+            ])
+    }
+
+    @Test func `the warning about a difference remains if later comparisons are not conclusive`() {
+        var ledger = verifiedLedger(["a"])
+        let outcomes = [Self.differs, .unverifiable("Records have expired."), .equal]
+        let summaries = outcomes.flatMap { outcome in
+            ledger.requestCheck(of: "a", because: nil)
+            let during = summary(ledger)
+            ledger.record(outcome, of: "a", ticket: ledger.ticket, now: 2_000)
+            return [during, summary(ledger)]
+        }
+        #expect(
+            summaries == [
+                "a CHECKING", "a DIFFERS!", "a CHECKING!", "a UNVERIFIED!", "a CHECKING!", "a VERIFIED",
+            ])
     }
 
     private func updateTopics(
@@ -137,27 +156,29 @@ struct TableCheckLedgerTests {
             of: &ledger, to: ["topic-a": ("1", 0), "topic-b": ("3", 0), "topic-c": ("4", 0)])
         let before = summary(ledger)
         updateTopics(of: &ledger, to: ["topic-a": ("1", 0), "topic-b": ("3", 0)])
-        #expect(before == "b CHECKING, a VERIFIED, c VERIFIED")
-        #expect(summary(ledger) == "b CHECKING, c CHECKING, a VERIFIED")
+        #expect(before == "b CHECKING!, a VERIFIED, c VERIFIED")
+        #expect(summary(ledger) == "b CHECKING!, c CHECKING!, a VERIFIED")
     }
 
     @Test
-    func `a restored ledger requests a check of a verified table whose log start has advanced`()
-        throws
-    {
-        var ledger = verifiedLedger(["a", "b", "c", "d"])
-        for table in ["a", "b", "d"] {
-            let state = TableCheckLedger.TopicState(id: "1", logStartOffsets: [70, 30])
-            ledger.recordTopic(table, state: state, of: table)
-        }
-        ledger.recordTopic("c", state: nil, of: "c")
+    func `only the first expiry of records causes a check of a verified table`() throws {
+        var ledger = verifiedLedger(["a", "b"])
+        for table in ["a", "b"] { ledger.assumeTopic(table, of: table) }
+        updateTopics(of: &ledger, to: ["a": ("1", 0), "b": ("1", 5)])
+        let before = summary(ledger)
+        ledger.record(.equal, of: "b", ticket: ledger.ticket, now: 2_000)
         ledger = try restored(ledger)
-        // The status of this table already shows that retention has removed rows.
-        ledger.record(
-            .differs(rows: 1, mayHaveExpired: true), of: "d", ticket: ledger.ticket, now: 2_000)
-        updateTopics(
-            of: &ledger, to: ["a": ("1", 100), "b": ("1", 101), "c": ("1", 1), "d": ("1", 101)])
-        #expect(summary(ledger) == "d DIFFERS, b CHECKING, c CHECKING, a VERIFIED")
+        updateTopics(of: &ledger, to: ["a": ("1", 0), "b": ("1", 9)])
+        #expect([before, summary(ledger)] == ["b CHECKING, a VERIFIED", "a VERIFIED, b VERIFIED"])
+    }
+
+    @Test func `a comparison does not hide that the topic was recreated before the comparison began`() {
+        var ledger = verifiedLedger(["a"])
+        for id in ["1", "2"] {
+            ledger.recordTopic("a", state: .init(id: id, logStartOffsets: [0]), of: "a")
+        }
+        ledger.record(.equal, of: "a", ticket: ledger.ticket, now: 2_000)
+        #expect(summary(ledger) == "a UNVERIFIED!")
     }
 
     @Test func `a topic that was recorded after the topics were listed does not count as deleted`()

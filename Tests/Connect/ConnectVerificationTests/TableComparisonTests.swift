@@ -88,6 +88,67 @@ struct TableComparisonTests {
         }
     }
 
+    /// Compares a table with its topic. The key 0 is equal. With `hasFindings`, the key 1 is only in the table, the key 2
+    /// is only in the topic, and the key 3 has another value.
+    private func compare(
+        despite cause: InconclusiveCause?, hasFindings: Bool = true, mayBeForeign: Bool = false
+    ) throws -> (result: TableComparisonResult, repairedKeys: [String]) {
+        let comparison = TableComparison(.tableToTopic) {
+            try MemoryFileSystem().open("/rows", .create)
+        }
+        let group = try comparison.addToGroup(table: "items", topic: "shop.items")
+        if let cause { comparison.declare(cause, in: group) }
+        for id: Int64 in hasFindings ? [0, 1, 3] : [0] { try comparison.add(row(id, id), to: group) }
+        for id: Int64 in hasFindings ? [0, 2, 3] : [0] {
+            var origin = TopicRecordOrigin(partition: 0, offset: id, timestamp: 0, isInWindow: false)
+            origin.mayBeForeign = mayBeForeign
+            try comparison.add(.write(row(id, 0)), from: origin, to: group)
+        }
+        var keys: [String] = []
+        let results = try comparison.compare(
+            onProgress: { _, _ in }, onDifference: { keys.append($0.key.description) })
+        return (results[0], keys.sorted())
+    }
+
+    @Test func `a finding that an inconclusive cause explains is neither counted nor repaired`() throws {
+        let cases: [(InconclusiveCause?, repairedKeys: [String])] = [
+            (nil, ["1", "2", "3"]), (.skippedValues(""), ["1", "2", "3"]),
+            (.expiredRecords, ["2", "3"]), (.omittedRows(by: ""), ["2", "3"]),
+            (.discardedDeletes, ["1", "3"]), (.skippedRow(""), ["1", "3"]),
+            (.skippedRecord(""), []), (.omittedChanges(by: ""), []), (.sharedPrefix(connector: ""), []),
+        ]
+        for (cause, expected) in cases {
+            let (result, keys) = try compare(despite: cause)
+            #expect(keys == expected && result.differingCount == expected.count, "\(cause as Any)")
+            #expect(result.skipCause == cause?.reason)
+        }
+    }
+
+    @Test func `a key whose latest record may belong to another source is not a difference`() throws {
+        let (result, keys) = try compare(despite: nil, mayBeForeign: true)
+        #expect(keys == ["1"] && result.skipCause == InconclusiveCause.foreignRecord.reason)
+    }
+
+    @Test func `a comparison without findings is conclusive after omitted rows but not after retention`() throws {
+        let outcomes = try [InconclusiveCause.omittedRows(by: ""), .expiredRecords].map {
+            try compare(despite: $0, hasFindings: false).result.outcome
+        }
+        #expect(outcomes == [.equal, .incomplete])
+    }
+
+    @Test func `a repair is large if it corrects more than 1,000 rows and more than 1 percent of the table`() {
+        let cases: [(differing: Int64, rows: Int64, isLarge: Bool?)] = [
+            (0, 10, nil), (1_000, 0, false), (1_001, 0, true), (10_000, 1_000_000, false),
+            (10_001, 1_000_000, true),
+        ]
+        for (differing, rows, isLarge) in cases {
+            var result = TableComparisonResult()
+            (result.topics, result.rowCount) = (["shop.items"], rows)
+            result.add(.onlyInTopic, key: RowKey(.int64(1)), count: differing)
+            #expect(RepairPlan(result)?.isLarge == isLarge, "\(differing) of \(rows)")
+        }
+    }
+
     @Test func `a table comparison reports an error if its temporary file cannot be created`() {
         var limits = ComparisonLimits()
         limits.bufferBytes = 64
@@ -111,7 +172,7 @@ struct TableComparisonTests {
             let origin = TopicRecordOrigin(partition: 0, offset: 0, timestamp: 0, isInWindow: false)
             try comparison.add(.write(row(1, 1)), from: origin, to: group)
         }
-        comparison.countAsSkipped(1, in: groups[2], because: "The record is corrupt.")
+        comparison.declare(.skippedValues("The record is corrupt."), in: groups[2], skipping: 1)
         let results = try comparison.compare(onProgress: { _, _ in })
         #expect(results.map(\.outcome) == [.equal, .different, .incomplete])
         let selections = [[], [results[0]], [results[0], results[2]], results]

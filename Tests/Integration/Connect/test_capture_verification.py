@@ -3,6 +3,7 @@
 from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
 
+from support.cluster import run
 from support.connect.binlog_capture import BinlogTestCase
 from support.connect.change_capture import ITEMS
 from support.connect.databases import MariaDB
@@ -22,6 +23,11 @@ class WithMariaDB(BinlogTestCase):
         self.start()
         self.wait_for_tables({f"{self.name}.{table}": "VERIFIED" for table in ("items", *tables)})
 
+    def delete_records_before(self, offset):
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        (deletion,) = admin.delete_records([TopicPartition(self.topic, 0, offset)]).values()
+        deletion.result(120)
+
     def wait_for_stored_result(self):
         stored = f':{self.tables()[f"{self.name}.items"]["checked_at"]}:0:"'
         self.wait(lambda: stored in self.worker.offset(self.name).get("verified_tables", ""), "the stored result")
@@ -33,18 +39,51 @@ class WithMariaDB(BinlogTestCase):
         admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
         admin.delete_topics([self.topic])[self.topic].result(120)
         self.wait_for_status("differs from its topic in 3 rows. The table's topic was deleted or recreated")
+        self.assert_repairs(3)
+        # The deleted topic may have had rows that a consumer still has, although the table lacks them.
+        self.wait_for_status("UNVERIFIED", "consumers may have missed", "clear-warnings deleted")
+        self.clear_warnings()
+        self.wait_for_tables({"deleted.items": "VERIFIED"})
 
-    def test_a_table_does_not_remain_verified_after_records_were_deleted_from_its_topic(self):
-        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
-        for mode, state in ("report", "DIFFERS"), ("off", "UNVERIFIED"):
+    def test_expired_records_make_a_table_unverified_and_are_not_written_again(self):
+        for mode in "repair", "off":
             self.prepare(f"trimmed_{mode}", rows=3, verification_mode=mode)
             self.start_streaming()
             self.assert_findings({})
             self.wait_for_tables({f"{self.name}.items": "VERIFIED"})
-            (deletion,) = admin.delete_records([TopicPartition(self.topic, 0, 2)]).values()
-            deletion.result(120)
-            self.wait_for_tables({f"{self.name}.items": state})
-            self.assert_repairs(2)
+            self.delete_records_before(2)
+            self.wait_for_tables({f"{self.name}.items": "UNVERIFIED"})
+            self.assert_inconclusive("Kafka has deleted the topic's oldest records", "--repair")
+            self.assertEqual(self.worker.warnings(self.name), "")
+
+    def test_a_warning_remains_until_it_is_cleared_if_expired_records_may_hide_missing_deletes(self):
+        self.prepare("reloaded", rows=3, verification_mode="off")
+        self.start_streaming()
+        self.assert_converges()
+        self.delete_records_before(2)
+        self.sql("TRUNCATE items")
+        (table,) = self.verify("--repair")["tables"]
+        self.assertEqual((table["outcome"], table["repaired"]), ("incomplete", 1))
+        self.wait_for_status("reloaded.items may be incomplete", "cannot find a missing delete event")
+        self.clear_warnings()
+        self.wait(lambda: not self.worker.warnings(self.name), "the end of the warning")
+        self.wait_for_tables({"reloaded.items": "UNVERIFIED"})
+
+    def test_a_repair_does_not_write_the_rows_that_the_snapshot_mode_has_omitted(self):
+        self.prepare("omitted", rows=3, snapshot_mode="no_data")
+        self.start_streaming()
+        self.assert_inconclusive("snapshot.mode may have omitted them", "--repair")
+        self.assertEqual(self.worker.warnings(self.name), "")
+
+    def test_a_large_repair_reports_its_size_and_writes_nothing_without_consent(self):
+        self.prepare("bulk", rows=1001, verification_mode="off")
+        self.start_streaming()
+        self.sql("SET sql_log_bin = 0; DELETE FROM items WHERE id > 1; UPDATE items SET version = 1")
+        refused = run(*self.verify_command("--repair"), check=False)
+        self.assertIn("rows to write: 1, rows to delete: 1000, rows in the table: 1", refused.stderr)
+        self.assertIn("martlet connect verify bulk --repair --yes", refused.stdout)
+        self.assertEqual(len(self.events()), 1001)
+        self.assert_repairs(1001, "--yes")
 
     def test_a_table_is_checked_again_after_a_user_has_altered_the_offset(self):
         self.prepare("moved", rows=3)
@@ -64,7 +103,7 @@ class WithMariaDB(BinlogTestCase):
         self.start_verified()
         self.wait_for_stored_result()
         self.reconfigure(skipped_operations="u")
-        self.wait_for_status("UNVERIFIED", "skipped.operations omits rows")
+        self.wait_for_status("UNVERIFIED", "skipped.operations omits changes")
         self.sql("UPDATE items SET version = 1")
         self.wait_until_committed()
         self.reconfigure()
@@ -102,7 +141,7 @@ class WithMariaDB(BinlogTestCase):
             GRANT SELECT ON items_b TO hidden; GRANT RELOAD, REPLICATION SLAVE, REPLICATION CLIENT ON *.* TO hidden""")
         self.start_verified("items_b")
         self.sql("REVOKE SELECT ON items_b FROM hidden")
-        self.assertIn("the database user cannot see", self.verify("--repair")["warnings"][0])
+        self.assert_inconclusive("may belong to another connector or table", "--repair")
         self.assertEqual(self.replayed(), {1: 0, 7: 0})
         self.sql("GRANT SELECT ON hidden.* TO hidden; SET sql_log_bin = 0; DELETE FROM items_b")
         self.assert_repairs(1)

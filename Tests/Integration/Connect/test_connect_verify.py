@@ -15,6 +15,7 @@ from support.connect.debezium_sink import LARGE, SinkTestCase
 from support.connect.distributed import distributed_worker
 from support.schemas.serde_scenarios import REGISTRY_URL, start_registry
 
+FLATTEN = {"transforms_flat_type": "io.debezium.transforms.ExtractNewRecordState"}
 TYPED = """CREATE TABLE items (id int PRIMARY KEY, amount numeric(10, 3), ratio float8, at timestamp, zoned timestamptz,
     day date, doc jsonb, data bytea, flag boolean, note text);"""
 TYPED_ROWS = r"""INSERT INTO items VALUES (10, 1.256, 0.1, '2020-02-29 01:02:03.456789', '2020-02-29 01:02:03+05',
@@ -100,13 +101,13 @@ class CapturedTables(VerificationTestCase):
         self.produce('{"id":9}', json.dumps(foreign))
         self.produce('{"id":1}', None)
         self.wait(lambda: [record.key() for record in self.reader.read(self.topic)[4:]] == [b'{"id":1}'], "the repair")
-        self.wait_for_status("public.items differs from its topic in 1 row.", "another topic.prefix")
+        self.wait_for_status("UNVERIFIED", "may belong to another connector")
         self.assertEqual(self.replayed(), {1: 0, 2: 0, 9: 0})
 
     def test_a_repair_keeps_the_keys_of_a_table_that_is_routed_to_the_topic_during_the_verification(self):
         route = {"type": "RegexRouter", "regex": "(.*items)_.*", "replacement": "$1"}
         settings = {f"transforms_route_{name}": value for name, value in route.items()}
-        self.prepare("merged", rows=2, verification_mode="off", transforms="route", **settings)
+        self.prepare("merged", rows=2, verification_mode="off", transforms="flat,route", **settings, **FLATTEN)
         self.start_streaming()
         # The lock stops the verification after it has listed the tables.
         holder = subprocess.Popen(self.postgres.client("merged"), stdin=subprocess.PIPE, text=True)
@@ -118,13 +119,38 @@ class CapturedTables(VerificationTestCase):
         self.worker.request("POST", path, {"repair": True})
         eventually(lambda: self.sql(locks + "NOT granted") != [["0"]], "the verification to wait")
         self.sql(ITEMS.replace("items", "items_new") + "INSERT INTO items_new VALUES (3)")
-        self.wait(lambda: 3 in self.replayed(), "the row of the new table")
+        self.wait(lambda: len(self.reader.read(self.topic)) == 3, "the row of the new table")
         holder.communicate()
         eventually(lambda: self.worker.request("GET", path)[1]["state"] != "RUNNING", "the verification to end")
         (result,) = self.worker.request("GET", path)[1]["tables"]
-        self.assertEqual(self.replayed(), {1: 0, 2: 0, 3: 0})
-        self.assertIn("public.items_new was created during the verification", result["skipCause"])
+        self.assertEqual(len(self.reader.read(self.topic)), 3)
+        self.assertIn("may belong to another connector or table", result["skipCause"])
         self.assert_repairs(0)
+
+    def test_a_repair_keeps_the_rows_of_another_database_whose_connector_has_the_same_topic_prefix(self):
+        self.prepare("east", rows=1, transforms="flat", **FLATTEN)
+        self.start_streaming()
+        self.prepare("west", ITEMS + "INSERT INTO items VALUES (9);", transforms="flat", topic_prefix="east", **FLATTEN)
+        self.start_streaming()
+        self.assert_inconclusive("The connector east has the same topic.prefix", "--repair")
+        self.assertEqual([record.key() for record in self.reader.read("east.public.items")], [b'{"id":1}', b'{"id":9}'])
+
+    def test_a_repair_does_not_write_the_rows_that_the_row_filter_of_the_publication_omits(self):
+        self.prepare("filtered", ITEMS + "CREATE PUBLICATION dbz_publication FOR TABLE items WHERE (id < 5);")
+        self.start_streaming()
+        self.sql("INSERT INTO items VALUES (1), (9)")
+        self.assert_inconclusive("the publication omits changes", "--repair")
+
+    def test_by_default_no_check_runs_and_a_truncation_but_not_a_grant_causes_a_warning(self):
+        self.prepare("unasked", ITEMS + "CREATE TABLE emptied (id int PRIMARY KEY);", rows=1)
+        del self.config["verification.mode"]
+        self.start_streaming()
+        self.wait_for_tables({"public.emptied": "UNVERIFIED", "public.items": "UNVERIFIED"})
+        self.sql("GRANT SELECT ON items TO PUBLIC; TRUNCATE emptied; CREATE TABLE later (id int PRIMARY KEY)")
+        # The catalog query that finds the new table also sees the grant.
+        self.wait_for_status("public.emptied may be incomplete", "public.later may be incomplete")
+        self.assertNotIn("public.items", self.worker.warnings(self.name))
+        self.assertNotIn("tableChecked connector=unasked", self.worker.log())
 
     def test_a_repair_corrects_the_number_of_identical_rows_of_a_table_without_a_key(self):
         setup = """CREATE TABLE items (id int, version int DEFAULT 0); ALTER TABLE items REPLICA IDENTITY FULL;
@@ -163,6 +189,9 @@ class CapturedTables(VerificationTestCase):
         self.wait_for_tables({"public.items": "VERIFIED"})
         self.sql("INSERT INTO items VALUES (2, 0, repeat('x', 10000))")
         self.wait_for_status("public.items differs from its topic in 1 row. The task has skipped a record")
+        self.sql("UPDATE items SET note = NULL")
+        self.assertIn("Consumers may have missed changes", self.verify()["warnings"][0])
+        self.wait_for_tables({"public.items": "UNVERIFIED"})
 
     def test_a_slow_background_check_is_aborted_if_ddl_waits_for_its_lock(self):
         self.prepare_repairable("slow", rows=6000, verification_max_rows_per_second=100)
@@ -254,8 +283,7 @@ class CapturedTables(VerificationTestCase):
 
     def test_connect_verify_reports_an_incomplete_result_if_events_do_not_identify_a_row_or_are_undecodable(self):
         notes = "CREATE TABLE notes (line text); INSERT INTO notes VALUES ('a');"
-        flatten = {"transforms": "flat", "transforms_flat_type": "io.debezium.transforms.ExtractNewRecordState"}
-        self.prepare("partial", ITEMS + notes, rows=1, **flatten)
+        self.prepare("partial", ITEMS + notes, rows=1, transforms="flat", **FLATTEN)
         self.start_streaming()
         result = self.verify()
         self.assertEqual(
@@ -273,15 +301,6 @@ class CapturedTables(VerificationTestCase):
         self.start_streaming()
         self.sql("INSERT INTO items VALUES (1, NULL)")
         self.assertIn("replaced NULL in the field 'rank'", self.verify()["warnings"][0])
-
-    def test_connect_verify_warns_that_rows_may_be_missing_from_the_topic_if_kafka_has_deleted_old_records(self):
-        self.prepare("expired", rows=3)
-        self.start_streaming()
-        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
-        for deletion in admin.delete_records([TopicPartition(self.topic, 0, 1)]).values():
-            deletion.result(120)
-        self.assert_findings({"id=1": "onlyInTable"})
-        self.assertIn("Kafka has deleted the oldest records", self.verify()["warnings"][0])
 
     def test_connect_verify_fails_for_a_stopped_connector_instead_of_reporting_its_lag_as_differences(self):
         self.prepare("lagging", rows=1)

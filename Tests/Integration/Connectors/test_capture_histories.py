@@ -1,8 +1,11 @@
-"""Plays generated database histories, and compares the captured topics with the tables.
+"""Plays generated database histories, and compares the tables with the copies of a consumer.
 
-After a history, the status must show each table as verified if the table equals its topic, and otherwise with the exact
-number of differing rows. After a repair, each table must equal its topic. The oracle is a plain SELECT and a replay of
-the topic. MARTLET_HISTORIES=1-300 selects the seeds. The histories of a batch share a connector and its faults, so a
+The oracle is a plain SELECT, and a consumer that has applied every record, including the records that have expired
+since. The status may show a table as VERIFIED only if the consumer's copy equals the table, and as DIFFERS only if the
+copy does not. A repair must not make a copy worse. If the configuration allows a conclusive comparison, the status must
+have the exact number of differing rows, and a repair must make the copy equal to the table.
+
+MARTLET_HISTORIES=1-300 selects the seeds. The histories of a batch share a connector, its settings and its faults, so a
 seed is reproduced by playing its whole batch. If MARTLET_HISTORY_RESULTS names a file, the test appends a line with the
 result of each history to that file, and omits the batches that have already passed.
 """
@@ -19,33 +22,29 @@ import signal
 import subprocess
 import time
 
+from confluent_kafka import TopicPartition
 from confluent_kafka.admin import AdminClient
 
 from support.cluster import BINARY
+from support.connect.capture_pipelines import PIPELINES, converters, route
 from support.connect.change_capture import ChangeCaptureTestCase, ExactlyOnceCluster
 from support.connect.databases import MariaDB, MySQL, PostgreSQL, eventually, needs_mysql
 from support.connect.histories import BinlogHistory, PostgreSQLHistory
+from support.schemas.serde_scenarios import REGISTRY_URL, start_registry
 
 FIRST, LAST = map(int, os.environ.get("MARTLET_HISTORIES", "1-10").split("-"))
-# Starting a connector and restarting the servers cost more than a history, so a long run uses larger batches.
-BATCH_SIZE, ROUNDS = 5 if LAST <= 10 else 25, 8
+BATCH_SIZE, ROUNDS = 5, 8
 RESULTS = pathlib.Path(os.environ.get("MARTLET_HISTORY_RESULTS", os.devnull))
-FLATTENED = {
-    "transforms": "flat",
-    "transforms_flat_type": "io.debezium.transforms.ExtractNewRecordState",
-    "transforms_flat_delete_tombstone_handling_mode": "rewrite",
-    "transforms_flat_replace_null_with_default": "false",
-}
-WITH_SCHEMAS = {"key_converter_schemas_enable": "true", "value_converter_schemas_enable": "true"}
-
-
-def payload(data):
-    document = data and json.loads(data)
-    return document["payload"] if document and "payload" in document else document
+# The rows that a connector of another database writes to a shared topic.
+SHARD_ROWS = {(str(key),): {"id": str(key), "version": "1", "note": "shard"} for key in range(1000, 1005)}
 
 
 def text(value):
     return "NULL" if value is None else str(value)
+
+
+def numbered_copies(counts):
+    return {(row, number): row for row, count in counts.items() for number in range(count)}
 
 
 class Histories:
@@ -53,7 +52,15 @@ class Histories:
 
     is_exactly_once = False
 
-    def test_the_status_shows_each_difference_between_a_table_and_its_topic_and_a_repair_removes_it(self):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        registry = start_registry(cls, cls.cluster)
+        # The histories drop and rename columns.
+        registry.set_compatibility(level="NONE")
+        cls.converters = converters(registry, REGISTRY_URL)
+
+    def test_the_status_agrees_with_the_copy_of_a_consumer_and_no_repair_makes_the_copy_worse(self):
         earlier_results = set(RESULTS.read_text().splitlines() if RESULTS.exists() else [])
         for batch in range((FIRST - 1) // BATCH_SIZE, (LAST - 1) // BATCH_SIZE + 1):
             seeds = range(batch * BATCH_SIZE + 1, (batch + 1) * BATCH_SIZE + 1)
@@ -78,37 +85,27 @@ class Histories:
         self.reader.records.clear()
 
     def play(self, batch, seeds):
-        self.name, self.random = f"batch{batch}", random.Random(f"batch {batch}")
-        self.has_replayed_events = self.has_lost_transactions = False
+        self.name, self.random = f"batch{batch}", random.Random(f"{type(self).__name__} {batch}")
+        self.has_replayed_events = self.has_lost_transactions = self.is_acknowledged = False
+        self.expired_tables, self.outbox_events = set(), 0
         repairs_itself = batch % 2 == 1
+        self.choose_settings()
         connection = self.prepare(seeds)
-        self.sql("".join(history.setup() for history in self.histories))
-        first, schemas = self.histories[0], "|".join(history.schema for history in self.histories)
-        signals = "CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32), data varchar(2048))"
-        self.sql(first.script([signals, *first.publish("signals")]))
-        self.keyed_tables = rf"({schemas})[.](items|parts|children|late[0-9]+)"
-        record_format = self.random.choice([{}, {"skipped_operations": "none"}, FLATTENED, WITH_SCHEMAS])
-        # A flattened update does not identify the old row of a table without a key, so such a table cannot be replayed.
-        self.captures_notes = record_format is not FLATTENED
-        settings = {
-            "table_include_list": self.keyed_tables + f",({schemas})[.]notes" * self.captures_notes,
-            "signal_data_collection": f"{first.schema}.signals",
-            "incremental_snapshot_chunk_size": 7,
-            "binary_handling_mode": "hex",
-            "decimal_handling_mode": "string",
-            "snapshot_mode": "when_needed",
-            "verification_mode": "repair" if repairs_itself else "report",
-            "value_converter_replace_null_with_default": "false",
-            "max_batch_size": self.random.choice([7, 2048]),
-            **record_format,
-        }
-        self.configure(connection, settings)
+        self.create_tables()
+        self.configure_connector(connection, "repair" if repairs_itself else "report")
+        if self.has_shard:
+            self.capture_shard()
         log_start = len(self.worker.log())
         self.start()
         self.wait_until_status_is_correct()
 
-        faults = [self.kill_worker, self.kill_database, self.fail_over, self.lose_transactions, self.stop_connector]
-        schedule = dict(zip(self.random.sample(range(ROUNDS), 2), self.random.sample(faults, 2), strict=True))
+        faults = [self.kill_worker, self.kill_database, self.fail_over, self.stop_connector]
+        # Without a new snapshot, the task fails if the database has lost transactions that the task has streamed.
+        faults += [self.lose_transactions] * self.reads_existing_rows
+        chosen = self.random.sample(faults, 2) + [self.expire_records] * self.has_retention
+        schedule = dict(zip(self.random.sample(range(ROUNDS), len(chosen)), chosen, strict=True))
+        names = ", ".join(fault.__name__ for fault in chosen)
+        print(f"seeds {seeds[0]}-{seeds[-1]}: {self.description}; {names}")
         snapshot_round = self.random.randrange(2 * ROUNDS)
         for number in range(ROUNDS):
             if number == snapshot_round:
@@ -116,13 +113,90 @@ class Histories:
             schedule.get(number, self.write)()
         differing = self.wait_until_status_is_correct(allows_differences=not repairs_itself)
         if not repairs_itself:
-            self.repair_during_writes()
+            self.random.choice([self.repair_during_writes, self.repair_without_writes])()
             self.wait_until_status_is_correct()
+        self.clear_warnings()
+        self.is_acknowledged = True
+        self.wait_until_status_is_correct()
+        self.assert_outbox_has_only_its_events()
         found = self.check_log(self.worker.log()[log_start:], differing)
-        names = ", ".join(fault.__name__ for fault in schedule.values())
-        print(f"seeds {seeds[0]}-{seeds[-1]} ({names}): the checks found differences in {len(found)} tables")
+        states = collections.Counter(each["state"] for each in self.tables().values())
+        print(f"the checks found differences in {len(found)} tables, and the final states are {dict(states)}")
         if batch == 0:
             self.assert_oracle_finds_unnoticed_changes()
+
+    def choose_settings(self):
+        self.pipeline, self.converter = self.random.choice(PIPELINES), self.random.choice(self.converters)
+        self.reads_existing_rows = self.random.random() < 0.75
+        self.has_retention, self.has_outbox, self.has_shard = (self.random.random() < 0.35 for _ in range(3))
+        options = {
+            "no initial snapshot": not self.reads_existing_rows,
+            "outbox": self.has_outbox,
+            "shared topic": self.has_shard,
+        }
+        self.description = ", ".join([self.pipeline.name, self.converter.name, *filter(options.get, options)])
+
+    def create_tables(self):
+        first = self.histories[0]
+        self.sql("".join(history.setup() for history in self.histories))
+        shard_rows = ", ".join(f"({key}, 1, 'shard')" for (key,) in SHARD_ROWS)
+        statements = [
+            "CREATE TABLE signals (id varchar(42) PRIMARY KEY, type varchar(32), data varchar(2048))",
+            "CREATE TABLE outbox (id int PRIMARY KEY, aggregatetype varchar(9), aggregateid varchar(9), payload text)",
+            "CREATE TABLE shard (id int PRIMARY KEY, version int NOT NULL, note varchar(40))",
+            f"INSERT INTO shard VALUES {shard_rows}",
+        ]
+        self.sql(first.script([*statements, *first.publish("signals, outbox")]))
+        self.outbox, self.shared_table = f"{first.schema}.outbox", f"{first.schema}.parts"
+
+    def configure_connector(self, connection, verification_mode):
+        first, schemas = self.histories[0], "|".join(history.schema for history in self.histories)
+        self.keyed_tables = rf"({schemas})[.](items|parts|children|late[0-9]+)"
+        # A flattened update does not identify the old row of a table without a key, so such a table cannot be replayed.
+        tables = [self.keyed_tables, *[f"({schemas})[.]notes"] * self.pipeline.has_envelope]
+        settings = {
+            "table_include_list": ",".join(tables + [self.outbox] * self.has_outbox),
+            "signal_data_collection": f"{first.schema}.signals",
+            "incremental_snapshot_chunk_size": 7,
+            "binary_handling_mode": "hex",
+            "decimal_handling_mode": "string",
+            "snapshot_mode": "when_needed" if self.reads_existing_rows else "no_data",
+            "verification_mode": verification_mode,
+            "max_batch_size": self.random.choice([7, 2048]),
+        }
+        self.configure(connection, settings)
+        self.config = {name: value for name, value in self.config.items() if "converter" not in name}
+        self.config |= self.converter.config()
+        if not self.has_outbox:
+            self.config |= self.pipeline.config()
+            return
+        router = {
+            "type": "io.debezium.transforms.outbox.EventRouter",
+            "route.topic.replacement": self.name + ".outbox.${routedByValue}",
+            "predicate": "outbox",
+        }
+        self.config |= self.pipeline.config(before=[router], conditions={"predicate": "outbox", "negate": "true"})
+        self.config |= {
+            "predicates": "outbox",
+            "predicates.outbox.type": "org.apache.kafka.connect.transforms.predicates.TopicNameMatches",
+            "predicates.outbox.pattern": ".*outbox.*",
+        }
+
+    def topic_of(self, table):
+        return f"{self.name}.{table}{self.pipeline.topic_suffix}"
+
+    def capture_shard(self):
+        """Lets another connector write its rows to the topic of a captured table, as the connector of a shard does."""
+        name, topic = f"{self.name}shard", self.topic_of(self.shared_table)
+        reroute = route(".*[.]shard.*", topic)
+        config = self.config | self.pipeline.config(after=[reroute]) | self.identity_settings(name)
+        config = {key: value for key, value in config.items() if not re.search("predicate|negate|signal", key)}
+        config |= {"table.include.list": f"{self.histories[0].schema}.shard", "snapshot.mode": "initial"}
+        self.worker.create(name, config | {"verification.mode": "off"})
+        try:
+            self.worker.wait(name, lambda: len(self.reader.read(topic)) == len(SHARD_ROWS), "the rows of the shard")
+        finally:
+            self.worker.delete(name)
 
     def check_log(self, log, differing):
         """Checks the events that the status shows only briefly, and returns the tables in which a check has found
@@ -142,14 +216,14 @@ class Histories:
         """Shows that the oracle can fail. The oracle must report the changes that a stopped connector has not seen."""
         self.worker.request("PUT", f"/connectors/{self.name}/stop")
         eventually(lambda: not json.loads(self.status())["tasks"], "the task to stop")
-        expected = {}
+        expected, before = {}, self.differences()
         for history in self.histories:
             statements = [*history.upsert("items"), *history.insert_notes() * history.writes_notes]
             self.sql(history.script(statements))
             expected[f"{history.schema}.items"] = True
-            if history.writes_notes and self.captures_notes:
+            if history.writes_notes and self.pipeline.has_envelope:
                 expected[f"{history.schema}.notes"] = True
-        self.assertEqual({table: True for table, rows in self.differences().items() if rows}, expected)
+        self.assertEqual({table: True for table, rows in self.differences().items() if rows != before[table]}, expected)
 
     def request_incremental_snapshot(self):
         data = json.dumps({"data-collections": [self.keyed_tables]})
@@ -157,6 +231,11 @@ class Histories:
 
     def write(self, only_writes=False):
         self.sql("".join(history.step(only_writes) for history in self.histories))
+        if self.has_outbox:
+            self.outbox_events += 1
+            insert = f"INSERT INTO {self.outbox} VALUES ({self.outbox_events}, 'order', '1', '{self.outbox_events}')"
+            # The row of the previous event remains until now, as it does if a scheduled job empties the outbox.
+            self.sql(f"DELETE FROM {self.outbox}; {insert};")
         # The pauses let the checks and repairs of earlier steps overlap with the next step at varying points.
         time.sleep(self.random.choice([0, 0.2, 0.8]))
 
@@ -167,9 +246,32 @@ class Histories:
                 self.write(only_writes=True)
             report = command.communicate(timeout=600)[0]
         # If the writes have prevented a decision or a correction, a repetition without writes must succeed.
-        if "The tables and the topics are equal." not in report:
+        if command.returncode != 0 and not re.search(r"^No difference remains", report, re.MULTILINE):
             self.assertRegex(report, r"changed during the verification|[.]notes:")
-            self.assertEqual(self.verify("--repair")["outcome"], "equal", report)
+        self.assertNotEqual(self.verify("--repair")["outcome"], "different", report)
+
+    def repair_without_writes(self):
+        self.verify()
+        before = self.differences()
+        self.assertNotEqual(self.verify("--repair")["outcome"], "different")
+        for table, rows in self.differences().items():
+            self.assertLessEqual(rows.items(), before[table].items(), f"the repair has made the copy of {table} worse")
+
+    def assert_outbox_has_only_its_events(self):
+        if self.has_outbox and not (self.has_replayed_events or self.has_lost_transactions):
+            records = self.reader.read(f"{self.name}.outbox.order")
+            payloads = [self.converter.decode(record.value()) for record in records]
+            self.assertEqual(payloads, [str(number + 1) for number in range(self.outbox_events)])
+
+    def expire_records(self):
+        """Deletes the records of some topics after the consumer has read them, as retention does."""
+        self.write()
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap, "log_level": 0})
+        for table in self.table_definitions():
+            if self.random.random() < 0.5 and (records := self.reader.read(self.topic_of(table))):
+                partition = TopicPartition(self.topic_of(table), 0, records[-1].offset() + 1)
+                admin.delete_records([partition])[partition].result(120)
+                self.expired_tables.add(table)
 
     def kill_worker(self):
         self.write()
@@ -211,60 +313,118 @@ class Histories:
         self.promote()
 
     def wait_until_status_is_correct(self, allows_differences=False):
-        """Waits until the status agrees with the oracle, and returns the names of the tables that differ."""
+        """Waits until the status agrees with the oracle, and returns the tables that the status shows as different."""
         mismatches = {}
 
         def compare():
-            shown = {name: (each["state"], each.get("differing_rows")) for name, each in self.tables().items()}
-            mismatches["status"] = shown
-            if not shown or any(state == "CHECKING" for state, _ in shown.values()):
+            mismatches["status"] = shown = self.tables()
+            if not shown or any(each["state"] == "CHECKING" for each in shown.values()):
                 return None
             mismatches.clear()
-            differences = self.differences()
-            for table, keys in differences.items():
-                expected = ("DIFFERS", len(keys)) if keys and allows_differences else ("VERIFIED", None)
-                if shown.get(table) != expected or (keys and not allows_differences):
-                    mismatches[table] = (shown.get(table), keys)
+            warnings = self.worker.warnings(self.name)
+            for table, rows in self.differences().items():
+                status = shown.get(table, {"state": None})
+                # The status has a limited number of warnings.
+                has_warning = f"table {table} " in warnings or "The status omits" in warnings
+                is_correct = self.is_status_correct(table, status, rows, has_warning)
+                if not is_correct or (status["state"] == "DIFFERS" and not allows_differences):
+                    mismatches[table] = (status, rows)
+            # The topic of an outbox is not a copy of its table.
+            if self.has_outbox and shown.get(self.outbox, {}).get("state") != "UNVERIFIED":
+                mismatches[self.outbox] = shown.get(self.outbox)
             if mismatches:
                 time.sleep(1)
-            return not mismatches and [{table for table, keys in differences.items() if keys}]
+            return not mismatches and [{table for table, each in shown.items() if each["state"] == "DIFFERS"}]
 
         try:
             return self.worker.wait(self.name, compare, "a correct status", timeout=60 + 10 * BATCH_SIZE)[0]
         except AssertionError as error:
-            raise AssertionError(f"{mismatches}\n{self.status()}\n{error}") from None
+            raise AssertionError(f"{self.description}\n{mismatches}\n{self.status()}\n{error}") from None
+
+    def is_status_correct(self, table, status, rows, has_warning):
+        """`rows` has the row in the table and the row in the consumer's copy for each key in which they differ."""
+        wrong = [
+            (in_table, in_copy)
+            for in_table, in_copy in rows.values()
+            if (in_copy or self.reads_existing_rows) and (in_table or not self.pipeline.discards_deletes)
+        ]
+        has_missed_events = self.has_lost_transactions and not self.is_acknowledged
+        if status["state"] == "VERIFIED":
+            return not rows and not has_missed_events
+        if status["state"] == "DIFFERS":
+            count = status["differing_rows"]
+            return has_warning and (count == len(wrong) if self.is_conclusive(table) else 0 < count <= len(wrong))
+        if status["state"] != "UNVERIFIED":
+            return False
+        if self.is_conclusive(table):
+            return not rows and has_warning and "may have missed" in status["detail"] and not self.is_acknowledged
+        # Events that are delivered twice add copies of the rows of a table without a key, and cause no warning.
+        may_be_silent = self.is_acknowledged or (table.endswith(".notes") and self.has_replayed_events)
+        return has_warning or may_be_silent or not (wrong or has_missed_events)
+
+    def is_conclusive(self, table):
+        """Returns whether the connector's settings and the topic allow a comparison that finds every difference."""
+        # An outbox router could write the events of one table to the topic of another table.
+        shows_origin = self.pipeline.origin == "table" or (self.pipeline.origin == "connector" and not self.has_outbox)
+        is_shared = self.has_shard and table == self.shared_table
+        is_complete = self.reads_existing_rows and not self.pipeline.discards_deletes
+        return shows_origin and is_complete and not is_shared and table not in self.expired_tables
+
+    def table_definitions(self):
+        """Returns the history, the key columns and all columns of each captured table, by the table's name."""
+        tables = {}
+        for history in self.histories:
+            notes = {"notes": ["version", "note"]} if history.writes_notes and self.pipeline.has_envelope else {}
+            for table, columns in (history.columns | notes).items():
+                tables[f"{history.schema}.{table}"] = (history, history.keys.get(table), columns)
+        return tables
 
     def differences(self):
-        """Returns, for each table, a collection with one element for each row that differs from the topic."""
-        tables, queries = {}, ""
-        for history in self.histories:
-            notes = {"notes": ["version", "note"]} if history.writes_notes and self.captures_notes else {}
-            for table, columns in (history.columns | notes).items():
-                name = f"{history.schema}.{table}"
-                tables[name] = (history.keys.get(table), columns)
-                expressions = ", ".join(history.expression(table, column) for column in columns)
-                queries += f"SELECT '{name}', {expressions}, 0 FROM {name};"
+        """Returns, for each table, the pair of the table's row and the consumer's row for each key that differs.
+
+        In a table without a key, the key of a row consists of the row's values and the number of the copy.
+        """
+        tables, queries = self.table_definitions(), ""
+        for name, (history, _, columns) in tables.items():
+            expressions = ", ".join(history.expression(name.split(".")[1], column) for column in columns)
+            queries += f"SELECT '{name}', {expressions}, 0 FROM {name};"
         rows, result = self.sql(queries), {}
-        for name, (key, columns) in tables.items():
+        for name, (_, key, columns) in tables.items():
             in_table = [dict(zip(columns, row[1:-1], strict=True)) for row in rows if row[0] == name]
-            if not key:
-                expected = collections.Counter(tuple(row.values()) for row in in_table)
-                actual = self.replay_without_key(f"{self.name}.{name}", columns)
-                result[name] = list(((expected - actual) + (actual - expected)).elements())
-                continue
-            expected = {tuple(row[column] for column in key): row for row in in_table}
-            actual = {
-                identity: {column: text(row.get(column)) for column in columns}
-                for identity, row in self.replay(f"{self.name}.{name}", key).items()
-            }
+            if key:
+                expected = {tuple(row[column] for column in key): row for row in in_table}
+                actual = {
+                    identity: {column: text(row.get(column)) for column in columns}
+                    for identity, row in self.replay(self.topic_of(name), key).items()
+                }
+            else:
+                expected = numbered_copies(collections.Counter(tuple(row.values()) for row in in_table))
+                actual = numbered_copies(self.replay_without_key(self.topic_of(name), columns))
+            if self.has_shard and name == self.shared_table:
+                self.remove_shard_rows(actual)
             pairs = {each: (expected.get(each), actual.get(each)) for each in expected.keys() | actual.keys()}
             result[name] = {each: pair for each, pair in pairs.items() if pair[0] != pair[1]}
         return result
 
+    def remove_shard_rows(self, replayed):
+        """Checks that no repair has deleted or changed the rows of the other connector."""
+        rows = {key: replayed.pop(key) for key in SHARD_ROWS if key in replayed}
+        # A truncate event deletes all rows of a consumer's copy.
+        if rows or "skipped.operations" not in self.pipeline.settings:
+            self.assertEqual(rows, SHARD_ROWS)
+
+    def decoded_records(self, topic):
+        """Returns the key, the value and the offset of each record that the consumer has ever read from a topic."""
+        decode = self.converter.decode
+        return [
+            (record.key() and decode(record.key()), record.value() and decode(record.value()), record.offset())
+            for record in self.reader.read(topic)
+        ]
+
     def replay_without_key(self, topic, columns):
         """Returns the number of copies of each row that the topic of a table without a key describes."""
         rows = collections.Counter()
-        for event in filter(None, (payload(record.value()) for record in self.reader.read(topic))):
+        for event in (value for _, value, _ in self.decoded_records(topic) if value):
             if event["op"] == "t":
                 rows.clear()
             if event["before"]:
@@ -276,20 +436,19 @@ class Histories:
     def replay(self, topic, key_columns):
         """Returns the rows that a topic describes, and checks that no event takes a row back to an older version."""
         rows, versions = {}, {}
-        for record in self.reader.read(topic):
-            key, value = payload(record.key()), payload(record.value())
+        for key, value, offset in self.decoded_records(topic):
             if value and value.get("op") == "t":
                 rows.clear()
                 continue
             identity = tuple(str(key[column]) for column in key_columns)
             if value and value.get("op") == "d":
                 self.assertEqual(({column: value["before"][column] for column in key}, value["after"]), (key, None))
-            row = value and value.get("after", value)
-            if not row or row.get("__deleted") == "true":
+            row = value and self.pipeline.row(value)
+            if not row:
                 rows.pop(identity, None)
                 continue
             if not (self.has_replayed_events or self.has_lost_transactions):
-                self.assertGreaterEqual(row["version"], versions.get(identity, 0), f"{topic} at {record.offset()}")
+                self.assertGreaterEqual(row["version"], versions.get(identity, 0), f"{topic} at {offset}")
             rows[identity], versions[identity] = row, row["version"]
         return rows
 
@@ -314,6 +473,9 @@ class WithPostgreSQL(ExactlyOnce, Histories, ChangeCaptureTestCase):
         tables = "" if lists_tables else "FOR ALL TABLES"
         self.sql(f"CREATE PUBLICATION dbz_publication {tables} WITH (publish_via_partition_root)")
         return self.server.debezium_settings(self.name) | {"status.update.interval.ms": "200"}
+
+    def identity_settings(self, name):
+        return {"topic.prefix": name, "slot.name": name}
 
     def drop_database(self):
         eventually(lambda: not self.server.sql("SELECT 1 FROM pg_replication_slots WHERE active"), "an inactive slot")
@@ -347,6 +509,10 @@ class BinlogHistories(Histories):
         self.addCleanup(self.sql, "".join(f"DROP DATABASE IF EXISTS {history.schema};" for history in self.histories))
         databases = ",".join(history.schema for history in self.histories)
         return self.server.debezium_settings(self.name, self.cluster.bootstrap) | {"database.include.list": databases}
+
+    def identity_settings(self, name):
+        settings = self.server.debezium_settings(name, self.cluster.bootstrap)
+        return settings | {"database.include.list": self.histories[0].schema}
 
     def promote(self):
         """Starts the server under a new identity, as which it has the same transactions as a replica would have."""

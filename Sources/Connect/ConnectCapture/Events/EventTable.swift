@@ -71,6 +71,39 @@ package final class EventTable {
         try buildSchemas()
     }
 
+    /// A row with arbitrary values, which a verification passes through the transforms if the table is empty.
+    package var sampleRow: EventRow {
+        EventRow(
+            key: keyFields.map { Self.sampleValue(of: $0.schema) },
+            values: valueFields.map { Self.sampleValue(of: $0.schema) })
+    }
+
+    private static func sampleValue(of schema: Schema) -> Value {
+        switch schema.logicalType {
+        case .decimal(let scale): return .decimal(BigDecimal(unscaled: 0, scale: scale))
+        case .date: return .date(0)
+        case .time: return .time(0)
+        case .timestamp: return .timestamp(0)
+        case nil: break
+        }
+        let isTime = schema.name?.hasPrefix("io.debezium.time.") == true
+        return switch schema.kind {
+        case .boolean: .boolean(false)
+        case .int8: .int8(0)
+        case .int16: .int16(0)
+        case .int32: .int32(0)
+        case .int64: .int64(0)
+        case .float32: .float32(0)
+        case .float64: .float64(0)
+        case .string: .string(isTime ? "1970-01-01T00:00:00Z" : "1")
+        case .bytes: .bytes([0])
+        case .array: .array([])
+        case .map: .map([])
+        case .struct:
+            .struct(Struct(schema, values: schema.fields.map { sampleValue(of: $0.schema) }))
+        }
+    }
+
     private func buildSchemas() throws {
         let prefix = [settings[CaptureKeys.topicPrefix], name.description].joined(separator: ".")
         func schemaName(_ suffix: String) -> String {

@@ -116,8 +116,9 @@ package enum CaptureKeys {
         "What the task does if a column's schema cannot represent a value. With warn or skip, the value becomes null."
     )
     package static let verificationMode = ConfigKey<TableChecks.Mode>.choice(
-        "verification.mode", default: .report,
-        "Whether the task compares tables with their topics in the background, and whether it repairs the topics."
+        "verification.mode", default: .off,
+        "Whether the task compares tables with their topics in the background, and whether it repairs the topics. "
+            + "A check reads a table in one transaction."
     )
     package static let verificationInterval = ConfigKey.milliseconds(
         "verification.interval.ms", default: 0,

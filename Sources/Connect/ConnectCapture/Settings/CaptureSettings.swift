@@ -150,11 +150,7 @@ extension CaptureSettings {
         result.mode = self[Keys.verificationMode]
         // The limit of 35 years prevents an overflow when the interval is converted back to milliseconds.
         result.interval = min(self[Keys.verificationInterval], .milliseconds(1 << 40))
-        result.skipsRowChanges = self[Keys.skippedOperations].contains(
-            where: ["c", "u", "d"].contains)
         result.rowsPerSecond = self[Keys.verificationRate]
-        let hasEvent = !self[Keys.skippedOperations].contains("d")
-        result.deletions = (hasEvent, hasEvent && self[Keys.writesTombstones])
         return result
     }
 }

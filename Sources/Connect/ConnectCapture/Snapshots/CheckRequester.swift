@@ -46,11 +46,9 @@ package final class CheckRequester {
             guard LossWarnings.lostChangeKinds.contains(kind) else { return }
             let event = "The task has warned of lost changes (\(kind))"
             checks.withState {
-                if $0.ledger.contains(subject) {
-                    $0.ledger.requestCheck(of: subject, because: event, isRecurring: true)
-                } else {
-                    $0.ledger.requestChecksOfAllTables(because: event)
-                }
+                let isTable = $0.ledger.contains(subject)
+                $0.ledger.recordLostEvents(
+                    in: isTable ? subject : nil, because: event, isRecurring: isTable)
             }
         }
     }
@@ -60,22 +58,17 @@ package final class CheckRequester {
     /// - Parameter tables: The captured tables. The fingerprint of a table is a text that changes whenever the table's
     ///   rows may have changed without change events.
     /// - Parameter existing: All tables of the database.
-    /// - Parameter readsExistingRows: False if `snapshot.mode` omits the rows from before the connector's first start.
-    package func update(
-        to tables: [(name: TableName, fingerprint: String)], existing: [TableName],
-        readsExistingRows: Bool
-    ) throws {
-        var (fingerprints, exemptions) = ([String: String](), [String: String]())
+    package func update(to tables: [(name: TableName, fingerprint: String)], existing: [TableName]) {
+        var (fingerprints, topics) = ([String: String](), [String: String]())
         for (name, fingerprint) in tables where name.description != settings.signalTable {
             fingerprints[name.description] = fingerprint
-            let setting = readsExistingRows ? try settingThatOmitsRows(of: name) : "snapshot.mode"
-            exemptions[name.description] = setting.map {
-                "The setting \($0) omits rows of the table."
-            }
+            topics[name.description] = settings.topic(of: name)
             warnings.set("tableDropped", about: name.description, nil)
         }
-        let removed = checks.withState {
-            $0.ledger.update(to: fingerprints, exemptions: exemptions)
+        let removed = checks.withState { state in
+            let removed = state.ledger.update(to: fingerprints)
+            for (table, topic) in topics { state.ledger.assumeTopic(topic, of: table) }
+            return removed
         }
         for name in Set(removed).subtracting(existing.map(\.description)).sorted() {
             warnings.set(
@@ -86,13 +79,6 @@ package final class CheckRequester {
         }
     }
 
-    private func settingThatOmitsRows(of table: TableName) throws -> String? {
-        if checks.settings.skipsRowChanges { return CaptureKeys.skippedOperations.name }
-        if settings.snapshotQuery(for: table) != nil { return CaptureKeys.snapshotOverrides.name }
-        let isRead = try SnapshotRequest(.initial).tables(settings).accepts(table.description)
-        return isRead ? nil : CaptureKeys.snapshotTables.name
-    }
-
     /// Notifies the waiting verifications if all streamed transactions are visible to queries.
     package func confirmVisibility(if isStreamVisible: () throws -> Bool) rethrows {
         let (requested, confirmed) = checks.withState { $0.visibility }
@@ -100,10 +86,14 @@ package final class CheckRequester {
         checks.withState { $0.visibility.confirmed = requested }
     }
 
-    func snapshotCompleted() { checks.withState { $0.ledger.requestChecksOfDifferingTables() } }
+    func snapshotCompleted() { checks.withState { $0.ledger.requestChecksAfterSnapshot() } }
 
-    /// Updates `stored` at the end of a batch. Returns true if a verification is waiting for the task's next offset.
+    /// Clears the warnings if a user has requested that, and updates `stored` at the end of a batch. Returns true if a
+    /// verification is waiting for the task's next offset.
     package func finishBatch(snapshots: [SnapshotRequest]) -> Bool {
+        if checks.withState({ exchange(&$0.isClearingRequested, with: false) }) {
+            LossWarnings.clear(warnings, checks: checks)
+        }
         let isSnapshotRunning = snapshots.first?.isPaused == false
         let (ledger, isOffsetRequested) = checks.withState { [storedVersion] in
             $0.isSnapshotRunning = isSnapshotRunning

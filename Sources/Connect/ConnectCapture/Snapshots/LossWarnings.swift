@@ -55,8 +55,7 @@ package struct LossWarnings: Equatable {
         warnings.set(
             Self.explanationKind,
             "Some warnings are about changes from before the task's start. After you have repaired "
-                + "the topics, send the signal \(Self.clearSignal), or remove the member "
-                + "\(Self.offsetKey) from the connector's offset.")
+                + "the topics, run martlet connect clear-warnings, or send the signal \(Self.clearSignal).")
     }
 
     /// Removes the task's data loss warnings if `signal`, a row of the signal table, has the type `clear-warnings`.
@@ -65,8 +64,12 @@ package struct LossWarnings: Equatable {
         _ warnings: TaskWarnings, checks: TableChecks, ifRequestedBy signal: [String]
     ) -> Bool {
         guard signal.count == 3, signal[1] == clearSignal else { return false }
+        clear(warnings, checks: checks)
+        return true
+    }
+
+    static func clear(_ warnings: TaskWarnings, checks: TableChecks) {
         warnings.removeAll(of: kinds + [explanationKind])
         checks.withState { $0.ledger.acceptSuspicions() }
-        return true
     }
 }

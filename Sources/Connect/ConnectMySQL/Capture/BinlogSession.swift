@@ -151,12 +151,10 @@ final class BinlogSession {
         let existing = try catalog.tables { _ in true }.map(\.name)
         let captured = try existing.filter(settings.captures)
         decoder.cascades = try check.cascadingKeys(captured: captured)
-        let mode = settings[MySQLKeys.snapshotMode]
         // The fingerprint omits the table's definition, because the binlog has every DDL statement. The fingerprint
         // lists the cascading foreign keys, because a new key may have changed rows before this method found the key.
-        try checks.update(
-            to: captured.map { ($0, decoder.cascades.fingerprint(of: $0)) }, existing: existing,
-            readsExistingRows: mode.readsRows || mode.recoversHistory)
+        checks.update(
+            to: captured.map { ($0, decoder.cascades.fingerprint(of: $0)) }, existing: existing)
     }
 
     /// Requests a snapshot of the tables that the user could not see during the first snapshot, and that a later grant

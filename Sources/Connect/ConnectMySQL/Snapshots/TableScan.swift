@@ -231,8 +231,6 @@ final class SnapshotTables {
         return last
     }
 
-    func discardCachedTable() { last = nil }
-
     /// Returns the collation of each text column of a table's key. The collation is empty if the column was dropped.
     private func keyCollations(of name: TableName, definition: TableDefinition) throws
         -> [String: String]

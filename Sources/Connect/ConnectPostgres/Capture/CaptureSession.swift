@@ -76,10 +76,9 @@ final class CaptureSession {
         try PublicationCheck(catalog: catalog, coverage: coverage).updateWarnings()
         try NameSettingsCheck.updateWarnings(catalog: catalog, coverage: coverage)
         guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
-        try checks.update(
-            to: TableFingerprints(catalog: catalog, coverage: coverage).read(),
-            existing: coverage.tables.map(\.name),
-            readsExistingRows: ![.noData, .never].contains(settings[PostgresKeys.snapshotMode]))
+        checks.update(
+            to: try TableFingerprints(catalog: catalog, coverage: coverage).read(),
+            existing: coverage.tables.map(\.name))
         let setup = ReplicationSetup(catalog: catalog)
         try setup.checkActiveSlot()
         guard isStandby, stream != nil else { return }

@@ -5,7 +5,9 @@ internal import SQLClient
 /// The query that detects DDL, which the replication stream does not report (decision 0375).
 ///
 /// The fingerprint of a table consists of the `xmin` of each catalog row that defines or publishes the table or one of
-/// its partitions. An `xmin` also reveals a change that was later reverted.
+/// its partitions. An `xmin` also reveals a change that was later reverted. The fingerprint uses the table's row in
+/// `pg_type` instead of its row in `pg_class`. A rename changes both rows, whereas `GRANT` and storage parameters,
+/// which cannot affect events, change only the row in `pg_class`.
 ///
 /// Adding a table to a publication does not wait for the transactions that are writing to the table, and the stream
 /// omits the changes that these transactions have already made. The fingerprint therefore also shows whether such a
@@ -31,27 +33,20 @@ struct TableFingerprints {
                 let members = table.isPartitioned ? trees[table.rootID] ?? [] : [table]
                 let texts = members.map { member in
                     let version = versions[member.id]
-                    // If the stream omits some writes to a table, only the server's statistics show those writes.
-                    let isLogged = coverage.isStreamed(member) && version?.isFiltered == false
-                    return "\(version?.catalog ?? "")+\(isLogged ? "" : version?.writes ?? "")"
+                    // If the stream omits the writes to a table, only the server's statistics show those writes.
+                    let writes = coverage.isStreamed(member) ? nil : version?.writes
+                    return "\(version?.catalog ?? "")+\(writes ?? "")"
                 }
                 return (table.name, texts.joined(separator: " "))
             }
     }
 
-    /// Returns, by OID, the versions of each table's catalog rows, the table's number of written rows, and whether the
-    /// publication omits some operations or rows.
-    private func readVersions() throws
-        -> [UInt32: (catalog: String, writes: String, isFiltered: Bool)]
-    {
+    /// Returns, by OID, the versions of each table's catalog rows, and the table's number of written rows.
+    private func readVersions() throws -> [UInt32: (catalog: String, writes: String)] {
         let hasFilters = catalog.connection.serverVersion >= 150_000
         let schemas = """
             (SELECT string_agg(n.xmin::text, ',' ORDER BY n.oid) FROM pg_publication_namespace n
                 WHERE pnpubid = p.oid AND pnnspid IN (SELECT relnamespace FROM pg_class WHERE oid = ANY (lineage)))
-            """
-        let rowFilter = """
-            EXISTS (SELECT FROM pg_publication_rel
-                WHERE prpubid = p.oid AND prrelid = ANY (lineage) AND prqual IS NOT NULL)
             """
         let schemaVersions = """
             UNION ALL SELECT n.xmin FROM pg_publication_namespace n WHERE pnpubid = p.oid
@@ -61,7 +56,8 @@ struct TableFingerprints {
                 SELECT t.relation, x.transactionid FROM locks t JOIN locks x USING (virtualtransaction)
                 WHERE t.mode = 'RowExclusiveLock' AND x.locktype = 'transactionid' AND x.mode = 'ExclusiveLock'
                     AND t.database = (SELECT oid FROM pg_database WHERE datname = current_database()))
-            SELECT c.oid, concat_ws('/', c.oid, c.xmin, c.relfilenode, p.xmin, \(sql: hasFilters ? schemas : "''"),
+            SELECT c.oid, concat_ws('/', c.oid, c.relfilenode, c.relpersistence, c.relreplident, p.xmin,
+                    \(sql: hasFilters ? schemas : "''"), (SELECT xmin FROM pg_type WHERE oid = c.reltype),
                     (SELECT xmin FROM pg_namespace WHERE oid = c.relnamespace),
                     (SELECT string_agg(concat(a.xmin, ':', (SELECT sum(e.xmin::text::bigint) FROM pg_enum e
                             JOIN pg_type t ON enumtypid IN (t.oid, typelem, typbasetype) WHERE t.oid = atttypid)),
@@ -78,17 +74,13 @@ struct TableFingerprints {
                                 WHERE prpubid = p.oid AND prrelid = ANY (lineage)) published(id)
                         WHERE age(published.id) >= 0 AND age(published.id) < age(w.transactionid)) LIMIT 1)),
                 (pg_stat_get_tuples_inserted(c.oid) + pg_stat_get_tuples_updated(c.oid)
-                    + pg_stat_get_tuples_deleted(c.oid))::text,
-                NOT (pubinsert AND pubupdate AND pubdelete) OR \(sql: hasFilters ? rowFilter : "false")
+                    + pg_stat_get_tuples_deleted(c.oid))::text
             FROM pg_class c LEFT JOIN pg_publication p ON pubname = \(settings[PostgresKeys.publication]),
                 LATERAL (SELECT ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)) || c.oid) l(lineage)
             WHERE c.relkind IN ('r', 'p') AND c.oid >= 16384 AND c.relpersistence <> 't'
             """
-        let rows = try catalog.connection.rows(query, count: 4).map {
-            (
-                $0[0].objectID,
-                (catalog: $0[1].text ?? "", writes: $0[2].text ?? "", isFiltered: $0[3].isTrue)
-            )
+        let rows = try catalog.connection.rows(query, count: 3).map {
+            ($0[0].objectID, (catalog: $0[1].text ?? "", writes: $0[2].text ?? ""))
         }
         return Dictionary(rows) { first, _ in first }
     }

@@ -12,9 +12,8 @@ extension TableCheckLedger {
     private static let overheadBytes = 6
     private static let restoredSuspicion =
         "An event before the task's start may have changed rows without change events"
-    private static let restoredExemption = "The connector's settings omit rows of the table."
 
-    /// Restores a ledger. Each table that is neither verified nor exempt needs another check.
+    /// Restores a ledger. Each table that is not verified needs another check.
     ///
     /// - Parameter settingsDigest: A digest of the settings that determine the records. If the stored digest differs,
     ///   the verified tables also need another check.
@@ -32,29 +31,28 @@ extension TableCheckLedger {
             if digests.count >= 3 {
                 entry.topic = TopicDigest(
                     name: String(digests[1]), id: String(digests[2]),
-                    logStartSum: digests.dropFirst(3).first.flatMap { UInt64($0, radix: 36) } ?? 0)
+                    hasExpiredRecords: digests.count > 3)
             }
             entry.checkedAt = Int64(parts[1]).map { min(max($0, 0), 1 << 60) }
-            entry.suspicion = flags.contains("s") ? Self.restoredSuspicion : nil
-            if let rows = Int64(parts[2]) {
-                entry.outcome =
-                    rows > 0 ? .differs(rows: rows, mayHaveExpired: flags.contains("e")) : .equal
-            } else if flags.contains("x") {
-                entry.outcome = .exempt(Self.restoredExemption)
+            if flags.contains("s") {
+                entry.suspicion = Suspicion(
+                    event: Self.restoredSuspicion, hasLostEvents: flags.contains("l"))
             }
+            entry.outcome = Int64(parts[2]).map { $0 > 0 ? .differs(rows: $0) : .equal }
             entries[member.name] = entry
-            let isSettled = flags.contains("x") || (entry.outcome == .equal && hasSameSettings)
+            let isSettled = entry.outcome == .equal && hasSameSettings
             if flags.contains("p") || !isSettled { requestCheck(of: member.name, because: nil) }
         }
     }
 
-    /// Returns the JSON text for an offset. Each table has the form `fingerprint:time:differing rows:flags`. After a
-    /// check, the fingerprint has the suffix `.topic name.topic ID`, which consists of digests. The sum of the
-    /// topic's log start offsets follows unless it is 0.
+    /// Returns the JSON text for an offset. Each table has the form `fingerprint:time:differing rows:flags`. The
+    /// fingerprint has the suffix `.topic name.topic ID`, which consists of digests. The suffix `.e` follows if records
+    /// of the topic have expired.
     package func stored(settingsDigest: String) -> String {
-        // Store the tables that may have changed without change events first, because the size limit may cut off the
-        // list, and a restarted task cannot detect the cause of such a change again.
-        let ordered = entries.map { ($1.suspicion == nil ? 1 : 0, $0) }.sorted { $0 < $1 }
+        // Store the tables that have a warning first, because the size limit may cut off the list, and a restarted task
+        // cannot detect the cause of such a warning again.
+        let ordered = entries.map { ($1.suspicion == nil && $1.differingRows == nil ? 1 : 0, $0) }
+            .sorted { $0 < $1 }
         var (members, bytes) = ([JSONValue.Member](), 0)
         for (_, name) in ordered {
             guard let text = entries[name].map(Self.storedText) else { continue }
@@ -88,21 +86,14 @@ extension TableCheckLedger {
         return result
     }
 
-    /// The flags are `p` (a check is pending), `s` (suspected), `e` (records may have expired) and `x` (exempt).
+    /// The flags are `p` (a check is pending), `s` (suspected) and `l` (events were lost).
     private static func storedText(of entry: Entry) -> String {
         var flags = (entry.request == nil ? "" : "p") + (entry.suspicion == nil ? "" : "s")
-        var rows = ""
-        switch entry.outcome {
-        case .equal: rows = "0"
-        case .differs(let count, let mayHaveExpired, _):
-            rows = String(count)
-            if mayHaveExpired { flags += "e" }
-        case .exempt: flags += "x"
-        case .unverifiable, .failed, nil: break
-        }
+        if entry.suspicion?.hasLostEvents == true { flags += "l" }
+        let rows = entry.outcome == .equal ? "0" : entry.differingRows.map { String($0) } ?? ""
         let time = entry.checkedAt.map { String($0) } ?? ""
         var topic = entry.topic.map { ".\($0.name).\($0.id)" } ?? ""
-        if let sum = entry.topic?.logStartSum, sum > 0 { topic += "." + String(sum, radix: 36) }
+        if entry.topic?.hasExpiredRecords == true { topic += ".e" }
         return [entry.fingerprint + topic, time, rows, flags].joined(separator: ":")
     }
 }

@@ -9,15 +9,12 @@ package struct TableCheckLedger: Sendable {
     /// The result of one comparison of a table with its topic.
     package enum Outcome: Equatable, Sendable {
         case equal
-        /// `mayHaveExpired` is true if the topic's retention can explain all differences. `repairObstacle` is the
-        /// reason why a repair cannot remove all differences, if such a reason is known.
-        case differs(rows: Int64, mayHaveExpired: Bool, repairObstacle: String? = nil)
-        /// The table cannot be compared completely, for the given reason. Repeating the comparison would not help.
+        /// `repairObstacle` is the reason why a repair cannot remove all differences, if such a reason is known.
+        case differs(rows: Int64, repairObstacle: String? = nil)
+        /// The comparison has found no difference, but is not conclusive for the given reason.
         case unverifiable(String)
         /// The comparison has failed for the given reason, and will be repeated.
         case failed(String)
-        /// The table is not compared, because a setting omits rows on purpose. The text names that setting.
-        case exempt(String)
     }
 
     /// The sequence number of the latest request when a comparison began. The comparison satisfies only the requests up
@@ -36,15 +33,23 @@ package struct TableCheckLedger: Sendable {
         var isRecurring = false
     }
 
+    /// An incident after which a consumer's copy of a table may be wrong.
+    struct Suspicion: Sendable {
+        /// A sentence without a final period that describes the incident.
+        let event: String
+        /// True if consumers have probably missed events. No comparison can show which events are missing, so only the
+        /// user can clear such a suspicion. A conclusive comparison clears any other suspicion.
+        var hasLostEvents = false
+    }
+
     struct Entry: Sendable {
         var fingerprint = TableCheckLedger.digest(of: "")
-        /// The topic with which the table was last compared.
+        /// The table's topic, with the state that the topic had when it was last listed.
         var topic: TopicDigest?
         var outcome: Outcome?
         var checkedAt: Int64?
-        /// A description of the incident, such as DDL, that may have changed rows without change events since the table
-        /// was last verified.
-        var suspicion: String?
+        /// The incident, such as DDL, that may have changed rows without change events since the table was verified.
+        var suspicion: Suspicion?
         var request: Request?
         /// The number of consecutive failed comparisons.
         var failures = 0
@@ -74,12 +79,8 @@ package struct TableCheckLedger: Sendable {
     /// Records the captured tables, and requests a check of each table that is new or has another fingerprint.
     ///
     /// - Parameter fingerprints: A text for each table that changes with the table's definition.
-    /// - Parameter exemptions: The tables whose topics are incomplete on purpose, each with the reason. Only the first
-    ///   update uses the exemptions.
     /// - Returns: The tables that are no longer captured.
-    package mutating func update(to fingerprints: [String: String], exemptions: [String: String])
-        -> [String]
-    {
+    package mutating func update(to fingerprints: [String: String]) -> [String] {
         let removed = entries.keys.filter { fingerprints[$0] == nil }.sorted()
         for name in removed { entries[name] = nil }
         if !removed.isEmpty || !isComplete { version += 1 }
@@ -90,8 +91,6 @@ package struct TableCheckLedger: Sendable {
                 requestCheck(of: name, because: "DDL has changed the table or the way it is logged")
             } else if isComplete {
                 requestCheck(of: name, because: "The table was added to the captured tables")
-            } else if let reason = exemptions[name] {
-                entries[name] = Entry(outcome: .exempt(reason))
             } else {
                 requestCheck(of: name, because: nil)
             }
@@ -115,7 +114,7 @@ package struct TableCheckLedger: Sendable {
         sequence += 1
         let notBefore = isRecurring ? entry.request?.notBefore ?? entry.backoffEnd : 0
         entry.request = Request(sequence: sequence, notBefore: notBefore, isRecurring: isRecurring)
-        entry.suspicion = entry.suspicion ?? event
+        entry.suspicion = entry.suspicion ?? event.map { Suspicion(event: $0) }
         entries[table] = entry
     }
 
@@ -124,19 +123,35 @@ package struct TableCheckLedger: Sendable {
         for name in tables { requestCheck(of: name, because: event, isRecurring: isRecurring) }
     }
 
-    /// Records that an event lacks the real value of a column. The table needs no check if its status already shows a
-    /// problem, or if the table is exempt.
-    package mutating func recordLostValue(in table: String) {
-        guard let entry = entries[table] else { return }
-        switch entry.outcome {
-        case .equal, .failed, nil: requestCheck(of: table, because: nil, isRecurring: true)
-        case .differs, .unverifiable, .exempt: break
+    /// Records that consumers have probably missed events, and requests a check. The warning remains until
+    /// `acceptSuspicions` is called, even if a check finds no difference.
+    ///
+    /// - Parameter table: The affected table, or nil if any table may be affected.
+    package mutating func recordLostEvents(
+        in table: String?, because event: String, isRecurring: Bool = false
+    ) {
+        for name in table.map({ [$0] }) ?? tables {
+            requestCheck(of: name, because: event, isRecurring: isRecurring)
+            guard !hasLostEvents(in: name) else { continue }
+            entries[name]?.suspicion = Suspicion(event: event, hasLostEvents: true)
+            version += 1
         }
     }
 
-    /// Requests a check of the tables that differ, because a snapshot may have repaired their topics.
-    package mutating func requestChecksOfDifferingTables() {
-        for name in tables where entries[name]?.differingRows != nil {
+    package func hasLostEvents(in table: String) -> Bool {
+        entries[table]?.suspicion?.hasLostEvents == true
+    }
+
+    /// Records that an event lacks the real value of a column. The table needs no check if its status already shows a
+    /// problem.
+    package mutating func recordLostValue(in table: String) {
+        guard let entry = entries[table], !entry.showsProblem else { return }
+        requestCheck(of: table, because: nil, isRecurring: true)
+    }
+
+    /// Requests a check of the tables whose status shows a problem, because a snapshot may have removed the problem.
+    package mutating func requestChecksAfterSnapshot() {
+        for name in tables where entries[name]?.showsProblem == true {
             requestCheck(of: name, because: nil)
         }
     }
@@ -180,10 +195,14 @@ package struct TableCheckLedger: Sendable {
             // Show the failure only if the table still needs a check. A known difference always remains in the status.
             if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
         } else {
+            // A difference also disappears if its records expire, so only a conclusive comparison ends its warning.
+            if entry.differingRows != nil, case .unverifiable = outcome, entry.suspicion == nil {
+                entry.suspicion = Suspicion(event: "An earlier check has found differences")
+            }
             (entry.outcome, entry.checkedAt) = (outcome, now)
             if ticket != .intermediate { entry.failures = 0 }
             if isSatisfied { entry.request = nil }
-            if isSatisfied, outcome == .equal { entry.suspicion = nil }
+            if isSatisfied, outcome == .equal, !hasLostEvents(in: table) { entry.suspicion = nil }
             if entry.request?.isRecurring == true { entry.request?.notBefore = entry.backoffEnd }
         }
         entries[table] = entry
@@ -198,5 +217,13 @@ package struct TableCheckLedger: Sendable {
 
 extension TableCheckLedger.Entry {
     /// The number of differing rows at the last check, or nil if that check found no difference.
-    var differingRows: Int64? { if case .differs(let rows, _, _) = outcome { rows } else { nil } }
+    var differingRows: Int64? { if case .differs(let rows, _) = outcome { rows } else { nil } }
+
+    /// True if the last check has found differences, or was not conclusive.
+    var showsProblem: Bool {
+        switch outcome {
+        case .differs, .unverifiable: true
+        case .equal, .failed, nil: false
+        }
+    }
 }

@@ -6,15 +6,11 @@ package final class TableChecks: Sendable {
     package enum Mode: String, CaseIterable, Sendable { case report, repair, off }
 
     package struct Settings: Sendable {
-        package var mode = Mode.report
+        package var mode = Mode.off
         /// The time between the scheduled checks of a table, or zero for no schedule.
         package var interval = Duration.zero
         /// The maximum number of table rows and topic records that a background check reads in a second.
         package var rowsPerSecond = 1
-        /// Whether the connector writes an event for a deleted row, and whether a tombstone follows that event.
-        package var deletions = (hasEvent: true, hasTombstone: true)
-        /// True if `skipped.operations` omits inserts, updates or deletes, so that any write can cause a difference.
-        package var skipsRowChanges = false
 
         package init() {}
     }
@@ -26,6 +22,8 @@ package final class TableChecks: Sendable {
         package var isSnapshotRunning = true
         /// True if a verification waits for the task's next offset.
         package var isOffsetRequested = false
+        /// True if a user has requested that the task clears its warnings about lost changes.
+        package var isClearingRequested = false
         /// The number of requests to confirm that all streamed transactions are visible to queries, and the number of
         /// these requests that the task has confirmed.
         package var visibility = (requested: 0, confirmed: 0)

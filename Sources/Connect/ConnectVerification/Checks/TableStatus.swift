@@ -5,7 +5,7 @@ package struct TableStatus: Equatable, Sendable {
     /// The states in the order in which the status lists their tables.
     package enum State: String, CaseIterable, Sendable {
         case differs = "DIFFERS"
-        /// The table cannot be compared with its topic, or the settings prevent the comparison.
+        /// No conclusive comparison has shown that the consumers of the topic have a correct copy of the table.
         case unverified = "UNVERIFIED"
         case checking = "CHECKING"
         case verified = "VERIFIED"
@@ -40,16 +40,9 @@ extension TableCheckLedger {
     ///
     /// - Parameter connector: The connector's name, for the commands that the warnings recommend.
     /// - Parameter runsChecks: False if no background thread performs the requested checks.
-    /// - Parameter skipsRowChanges: True if the connector discards some changes, so that no table remains verified.
-    package func statuses(connector: String, runsChecks: Bool, skipsRowChanges: Bool = false)
-        -> [TableStatus]
-    {
+    package func statuses(connector: String, runsChecks: Bool) -> [TableStatus] {
         let all = entries.sorted { $0.key < $1.key }.map {
-            var entry = $1
-            if skipsRowChanges, entry.outcome == .equal {
-                entry.outcome = .exempt("The setting skipped.operations omits rows of the table.")
-            }
-            return Self.status(of: $0, entry: entry, connector: connector, runsChecks: runsChecks)
+            Self.status(of: $0, entry: $1, connector: connector, runsChecks: runsChecks)
         }
         return TableStatus.State.allCases.flatMap { state in all.filter { $0.state == state } }
     }
@@ -58,32 +51,31 @@ extension TableCheckLedger {
         -> TableStatus
     {
         var (state, detail, warning) = (TableStatus.State.unverified, String?.none, String?.none)
-        let event = entry.suspicion.map { " \($0)." } ?? ""
+        let event = entry.suspicion.map { " \($0.event)." } ?? ""
+        let hasLostEvents = entry.suspicion?.hasLostEvents == true
         switch entry.outcome {
+        case .equal where entry.request == nil && hasLostEvents:
+            detail = "The table equals its topic, but consumers may have missed some of its changes."
         case .equal where entry.request == nil: state = .verified
-        case .equal, nil: detail = "The setting verification.mode is off."
-        case .differs(let rows, let mayHaveExpired, let repairObstacle):
-            (state, detail) = (.differs, repairObstacle)
-            if mayHaveExpired, detail == nil {
-                detail =
-                    "Kafka has deleted the topic's oldest records, which may explain the differences."
-            }
-            if detail == nil { detail = entry.suspicion.map { "\($0)." } }
-            guard !mayHaveExpired || entry.suspicion != nil else { break }
+        case .equal, nil: detail = "The table needs a check, and verification.mode is off."
+        case .differs(let rows, let repairObstacle):
+            (state, detail) = (.differs, repairObstacle ?? entry.suspicion.map { "\($0.event)." })
             warning =
                 "The table \(table) differs from its topic in \(rows) \(rows == 1 ? "row" : "rows").\(event) "
-                + (repairObstacle
-                    ?? "Run martlet connect verify \(connector) --repair, or set verification.mode=repair.")
-        case .unverifiable(let cause), .failed(let cause), .exempt(let cause): detail = cause
+                + (repairObstacle ?? "Run martlet connect verify \(connector) --repair.")
+        case .unverifiable(let cause), .failed(let cause): detail = cause
         }
-        if runsChecks, entry.request != nil, entry.failures < failuresMax {
-            (state, detail) = (.checking, nil)
-        }
-        if state == .unverified, entry.suspicion != nil {
+        let isChecking = runsChecks && entry.request != nil && entry.failures < failuresMax
+        // The warning waits for a pending check only if that check is likely to clear the suspicion.
+        let mayBeCleared = isChecking && !hasLostEvents && !entry.showsProblem
+        if state == .unverified, entry.suspicion != nil, !mayBeCleared {
+            let reason = isChecking ? "" : detail.map { " \($0)" } ?? ""
             warning =
-                "The topic of the table \(table) may be incomplete, and has not been verified.\(event) \(detail ?? "") "
-                + "Run martlet connect verify \(connector), or accept the risk with the signal clear-warnings."
+                "The topic of the table \(table) may be incomplete.\(event)\(reason) To compare the table with its "
+                + "topic, run martlet connect verify \(connector). To accept the risk, run martlet connect "
+                + "clear-warnings \(connector)."
         }
+        if isChecking { (state, detail) = (.checking, nil) }
         return TableStatus(
             table: table, state: state, checkedAt: entry.checkedAt,
             differingRows: entry.differingRows, detail: detail, warning: warning)

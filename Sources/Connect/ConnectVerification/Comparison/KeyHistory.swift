@@ -33,9 +33,10 @@ struct KeyHistory {
         case onlyInTopic
         case different(columns: [Int])
         /// The row matches no state of the key, but the key changed during the table scan. Compaction may have removed
-        /// the matching record, or the change may have corrected a difference. A key is also undecided if the topic
-        /// has only a placeholder for one of its values.
+        /// the matching record, or the change may have corrected a difference.
         case undecided
+        /// The known values are equal, but the topic has only a placeholder for another value.
+        case hasPlaceholder
     }
 
     private let row: [ValueDigest]?
@@ -95,14 +96,17 @@ struct KeyHistory {
             !isEqual(inTable: row[$0], inTopic: state.digest(at: $0))
         }
         guard columns.isEmpty else { return .different(columns: columns) }
-        let hasUnknownValue = zip(row, state).contains { $0 != .absent && $1 == .unavailable }
-        return direction == .topicToTable && hasUnknownValue ? .undecided : .equal
+        let hasUnknownValue = zip(row, state).contains {
+            $0 != .absent && $0 != .unavailable && $1 == .unavailable
+        }
+        return hasUnknownValue ? .hasPlaceholder : .equal
     }
 
     private func isEqual(inTable stored: ValueDigest, inTopic recorded: ValueDigest) -> Bool {
         guard stored != .absent else { return true }
         switch direction {
-        case .tableToTopic: return stored == (recorded == .absent ? .null : recorded)
+        case .tableToTopic:
+            return recorded == .unavailable || stored == (recorded == .absent ? .null : recorded)
         case .topicToTable:
             // A TOAST placeholder in the record hides the real value, so only a stored placeholder is certainly
             // wrong.

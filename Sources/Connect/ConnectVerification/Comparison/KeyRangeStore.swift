@@ -6,8 +6,8 @@ package import Ports
 package struct ComparisonLimits {
     /// The number of key ranges. Each key is assigned to a range by its hash.
     var rangeCount = 256
-    /// The size in bytes at which the buffer of a key range is written to the temporary file.
-    var bufferBytes = 32 << 10
+    /// The size in bytes at which the buffered rows or records of a key range are written to the temporary file.
+    var bufferBytes = 16 << 10
     /// The approximate memory in bytes for the keys that are compared at once. A larger key range is split into parts.
     var comparisonBytes = 16 << 20
 
@@ -20,9 +20,10 @@ package typealias TemporaryFileFactory = () throws -> any File
 /// A store that divides row versions into ranges of key hashes, so that each range can be compared in memory.
 ///
 /// A topic is not ordered by key. Without this store, each range would need another pass over the topic. The store
-/// keeps the order of the versions within a range, and creates its temporary file only if a buffer becomes full.
+/// has two lists for each range, one with table rows and one with topic records. The store keeps the order within a
+/// list, and creates its temporary file only if a buffer becomes full.
 final class KeyRangeStore {
-    private struct KeyRange {
+    private struct VersionList {
         /// The byte ranges of the temporary file that hold the row versions that were flushed from `buffer`.
         var extents: [Range<Int64>] = []
         var buffer: [UInt8] = []
@@ -30,47 +31,54 @@ final class KeyRangeStore {
 
     private let bufferBytes: Int
     private let makeFile: TemporaryFileFactory
-    private var ranges: [KeyRange]
+    /// The list of the table rows and the list of the topic records, for each range in turn.
+    private var lists: [VersionList]
     private var file: (any File)?
     private var fileSize: Int64 = 0
 
     init(limits: ComparisonLimits, makeFile: @escaping TemporaryFileFactory) {
         (bufferBytes, self.makeFile) = (limits.bufferBytes, makeFile)
-        ranges = Array(repeating: KeyRange(), count: limits.rangeCount)
+        lists = Array(repeating: VersionList(), count: 2 * limits.rangeCount)
     }
 
     deinit { file?.close() }
 
-    var rangeCount: Int { ranges.count }
+    var rangeCount: Int { lists.count / 2 }
 
     func append(_ version: RowVersion) throws {
-        let index = Int(version.key.hashValue.magnitude % UInt(ranges.count))
+        let range = Int(version.key.hashValue.magnitude % UInt(rangeCount))
+        let index = 2 * range + (version.origin == .table ? 0 : 1)
         let bytes = version.encoded()
-        if ranges[index].buffer.count + bytes.count > bufferBytes {
-            try flushBuffer(ofRange: index)
+        if lists[index].buffer.count + bytes.count > bufferBytes {
+            try flushBuffer(ofList: index)
         }
-        ranges[index].buffer += bytes
+        lists[index].buffer += bytes
     }
 
-    /// Passes the versions of a range to `receive`, in the order in which they were appended.
-    func forEachVersion(inRange index: Int, _ receive: (RowVersion) throws -> Void) throws {
+    /// Passes the table rows of a range and then its records to `receive`, in the order in which they were appended.
+    func forEachVersion(inRange range: Int, _ receive: (RowVersion) throws -> Void) throws {
+        try forEachVersion(inList: 2 * range, receive)
+        try forEachVersion(inList: 2 * range + 1, receive)
+    }
+
+    private func forEachVersion(inList index: Int, _ receive: (RowVersion) throws -> Void) throws {
         func decode(_ bytes: SharedBytes) throws {
             var reader = ByteReader(bytes)
             while reader.remaining > 0 { try receive(RowVersion(from: &reader)) }
         }
         if let file {
-            for extent in ranges[index].extents {
+            for extent in lists[index].extents {
                 try decode(file.read(at: extent.lowerBound, count: extent.count))
             }
         }
-        try decode(SharedBytes(ranges[index].buffer))
+        try decode(SharedBytes(lists[index].buffer))
     }
 
-    private func flushBuffer(ofRange index: Int) throws {
+    private func flushBuffer(ofList index: Int) throws {
         do {
             let file = try file ?? makeFile()
             self.file = file
-            try file.write([SharedBytes(ranges[index].buffer)], at: fileSize)
+            try file.write([SharedBytes(lists[index].buffer)], at: fileSize)
         } catch {
             throw ConnectError(
                 .failed, "The verification could not write its temporary file: \(error).",
@@ -79,8 +87,8 @@ final class KeyRangeStore {
             )
         }
         let start = fileSize
-        fileSize += Int64(ranges[index].buffer.count)
-        ranges[index].extents.append(start..<fileSize)
-        ranges[index].buffer.removeAll(keepingCapacity: true)
+        fileSize += Int64(lists[index].buffer.count)
+        lists[index].extents.append(start..<fileSize)
+        lists[index].buffer.removeAll(keepingCapacity: true)
     }
 }

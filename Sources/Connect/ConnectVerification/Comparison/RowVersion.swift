@@ -27,16 +27,15 @@ extension RowVersion {
         func readNumber() throws -> Int { Int(try reader.varlong()) }
         key = try QualifiedKey(
             group: readNumber(), key: RowKey(bytes: reader.bytes(readNumber()).array))
-        origin =
-            if try reader.bool() {
-                .table
-            } else {
-                try .topic(
-                    TopicRecordOrigin(
-                        partition: readNumber(), offset: reader.varlong(),
-                        timestamp: reader.varlong(),
-                        isInWindow: reader.bool()))
-            }
+        if try reader.bool() {
+            origin = .table
+        } else {
+            var record = try TopicRecordOrigin(
+                partition: readNumber(), offset: reader.varlong(), timestamp: reader.varlong(),
+                isInWindow: reader.bool())
+            record.mayBeForeign = try reader.bool()
+            origin = .topic(record)
+        }
         let count = try readNumber()
         columns =
             count < 0
@@ -57,6 +56,7 @@ extension RowVersion {
                 writer.varlong(number)
             }
             writer.bool(record.isInWindow)
+            writer.bool(record.mayBeForeign)
         }
         writer.varlong(Int64(columns?.count ?? -1))
         for digest in columns ?? [] { writer.uint64(digest.rawValue) }

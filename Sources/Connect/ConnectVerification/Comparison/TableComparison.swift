@@ -24,6 +24,8 @@ package final class TableComparison {
         var columnNumbers: [String: Int] = [:]
         var truncations = TruncateEvents()
         var isKeyless = false
+        /// For each kind of finding, the first cause that explains such a finding.
+        var explanations: [TableComparisonResult.Finding: InconclusiveCause] = [:]
     }
 
     private struct KeyState {
@@ -82,6 +84,7 @@ package final class TableComparison {
     }
 
     /// Declares that the keys of a group are digests of whole rows. The comparison then counts the copies of each row.
+    /// This call must precede the group's calls of `declare`.
     package func declareKeyless(_ group: Int) { groups[group].isKeyless = true }
 
     package func add(_ row: DigestedRow, to group: Int, payload: [UInt8] = []) throws {
@@ -108,12 +111,23 @@ package final class TableComparison {
         )
     }
 
-    /// Records that `count` rows or records of a group cannot be compared, so that the group is not reported as equal.
-    package func countAsSkipped(
-        _ count: Int64, in group: Int, because cause: @autoclosure () -> String
-    ) {
-        groups[group].result.skippedCount += count
-        if groups[group].result.skipCause == nil { groups[group].result.skipCause = cause() }
+    /// Records a reason why the comparison of a group is not conclusive.
+    ///
+    /// - Parameter count: The number of rows or records that the caller has skipped for this reason.
+    package func declare(_ cause: InconclusiveCause, in group: Int, skipping count: Int64 = 0) {
+        if cause.canHideDifferences { groups[group].result.skip(count, because: cause) }
+        for finding in TableComparisonResult.Finding.allCases
+        where groups[group].explanations[finding] == nil
+            && cause.explains(finding, isKeyless: groups[group].isKeyless)
+        {
+            groups[group].explanations[finding] = cause
+        }
+    }
+
+    /// Returns false if the comparison cannot prove any difference in a group, so that reading its data is useless.
+    package func canFindDifferences(in group: Int) -> Bool {
+        !groups[group].result.isAbandoned
+            && groups[group].explanations.count < TableComparisonResult.Finding.allCases.count
     }
 
     /// Records that a table of a group could not be read to its end. The group's keys are then not compared.
@@ -125,8 +139,11 @@ package final class TableComparison {
     ///
     /// - Parameter onProgress: Receives the number of compared ranges and the number of all ranges. An error that the
     ///   function throws ends the comparison.
+    /// - Parameter onFinding: Receives each key that differs or is undecided.
+    /// - Parameter onDifference: Receives each difference that a repair can remove.
     package func compare(
         onProgress: (_ completed: Int, _ total: Int) throws -> Void,
+        onFinding: (RowKey) -> Void = { _ in },
         onDifference: (DifferingKey) throws -> Void = { _ in }
     ) throws -> [TableComparisonResult] {
         var results = groups.map(\.result)
@@ -137,11 +154,15 @@ package final class TableComparison {
                 try onProgress(range, store.rangeCount)
                 do {
                     let keys = try replayKeys(inRange: range) {
-                        $0.hashValue.magnitude / UInt(store.rangeCount) % divisor == remainder
+                        divisor == 1
+                            || $0.hashValue.magnitude / UInt(store.rangeCount) % divisor == remainder
                     }
-                    for (key, state) in keys where isComparable(key.group) {
-                        try addFindings(of: state, key: key, to: &results[key.group])
-                            .map(onDifference)
+                    for (key, state) in keys where canFindDifferences(in: key.group) {
+                        guard let finding = addFinding(of: state, key: key, to: &results[key.group])
+                        else { continue }
+                        onFinding(key.key)
+                        guard finding != .undecided, finding != .duplicateKey else { continue }
+                        try onDifference(difference(of: state, key: key, finding: finding))
                     }
                 } catch is RangeTooLarge {
                     parts += (0..<4).map { (divisor * 4, remainder + divisor * $0) }
@@ -151,17 +172,12 @@ package final class TableComparison {
         return results
     }
 
-    /// Returns false if the findings for the keys of a group would be unreliable. In a group without keys, a skipped
-    /// row or record may be a copy of any row.
-    private func isComparable(_ group: Int) -> Bool {
-        let result = groups[group].result
-        return !result.isAbandoned && !(groups[group].isKeyless && result.skippedCount > 0)
-    }
-
     private func digests(of row: DigestedRow, in group: Int) throws -> [ValueDigest] {
         var digests = [ValueDigest](repeating: .absent, count: groups[group].columnNames.count)
-        for (name, digest) in row.columns {
-            if let number = groups[group].columnNumbers[name] {
+        for (position, (name, digest)) in row.columns.enumerated() {
+            // Most rows have their columns in the same order, so that the name needs no hashing.
+            let isInOrder = position < digests.count && groups[group].columnNames[position] == name
+            if let number = isInOrder ? position : groups[group].columnNumbers[name] {
                 digests[number] = digest
                 continue
             }
@@ -184,73 +200,84 @@ package final class TableComparison {
         throws -> [RowVersion.QualifiedKey: KeyState]
     {
         var (keys, bytes) = ([RowVersion.QualifiedKey: KeyState](), 0)
-        func insert(_ version: RowVersion) throws {
-            let isInTable = version.origin == .table
-            let history = KeyHistory(row: isInTable ? version.columns : nil, direction: direction)
-            keys[version.key] = KeyState(
-                history: history, rowPayload: isInTable ? version.payload : [])
+        func firstState(of version: RowVersion) -> KeyState {
             bytes += Self.keyOverheadBytes + version.key.key.bytes.count + version.payload.count
             bytes += 16 * groups[version.key.group].columnNames.count
+            let isInTable = version.origin == .table
+            return KeyState(
+                history: KeyHistory(row: isInTable ? version.columns : nil, direction: direction),
+                rowPayload: isInTable ? version.payload : [])
+        }
+        try store.forEachVersion(inRange: range) { version in
+            guard isSelected(version.key) else { return }
+            apply(version, to: &keys[version.key, default: firstState(of: version)])
             if bytes > limits.comparisonBytes, keys.count > 1 { throw RangeTooLarge() }
-        }
-        try store.forEachVersion(inRange: range) { version in
-            guard version.origin == .table, isSelected(version.key) else { return }
-            if keys[version.key] == nil { try insert(version) }
-            keys[version.key]?.copies.copiesInTable += 1
-        }
-        try store.forEachVersion(inRange: range) { version in
-            guard case .topic(let record) = version.origin, isSelected(version.key) else { return }
-            if keys[version.key] == nil { try insert(version) }
-            let group = version.key.group
-            let truncations = groups[group].truncations
-            guard !groups[group].isKeyless else {
-                let isAddition = version.columns != nil
-                keys[version.key]?.copies.apply(
-                    isAddition ? 1 : -1, from: record, truncations: truncations)
-                if isAddition { keys[version.key]?.recordPayload = version.payload }
-                return
-            }
-            keys[version.key]?.history.apply(
-                version.columns, from: record, truncations: truncations)
-            if !version.payload.isEmpty, let state = keys[version.key],
-                state.copies.copiesInTable == 0, state.history.latestRecord == record
-            {
-                keys[version.key]?.recordPayload = version.payload
-            }
         }
         return keys
     }
 
-    /// Adds the finding for a key to `result`. Returns the key's difference if a repair can remove that difference by
-    /// writing records, and otherwise nil.
-    private func addFindings(
-        of state: KeyState, key: RowVersion.QualifiedKey, to result: inout TableComparisonResult
-    ) -> DifferingKey? {
-        let (isKeyless, truncations) = (groups[key.group].isKeyless, groups[key.group].truncations)
-        let rowsInTable = state.copies.copiesInTable
-        guard isKeyless || rowsInTable <= 1 else {
-            result.add(.duplicateKey, key: key.key)
-            return nil
+    private func apply(_ version: RowVersion, to state: inout KeyState) {
+        guard case .topic(let record) = version.origin else {
+            return state.copies.copiesInTable += 1
         }
+        let truncations = groups[version.key.group].truncations
+        guard !groups[version.key.group].isKeyless else {
+            let isAddition = version.columns != nil
+            state.copies.apply(isAddition ? 1 : -1, from: record, truncations: truncations)
+            if isAddition { state.recordPayload = version.payload }
+            return
+        }
+        state.history.apply(version.columns, from: record, truncations: truncations)
+        if state.copies.copiesInTable == 0, state.history.latestRecord == record {
+            state.recordPayload = version.payload
+        }
+    }
+
+    /// Adds the finding for a key to `result`, and returns the finding. Returns nil if the row equals the key's state
+    /// in the topic, or if an `InconclusiveCause` explains the finding.
+    private func addFinding(
+        of state: KeyState, key: RowVersion.QualifiedKey, to result: inout TableComparisonResult
+    ) -> TableComparisonResult.Finding? {
+        let (isKeyless, truncations) = (groups[key.group].isKeyless, groups[key.group].truncations)
         let verdict =
             isKeyless
             ? state.copies.verdict(truncations: truncations)
             : state.history.verdict(truncations: truncations)
-        let rowsInTopic = isKeyless ? state.copies.copiesInTopic : verdict == .onlyInTable ? 0 : 1
-        switch verdict {
-        case .equal: return nil
-        case .undecided:
-            result.add(.undecided, key: key.key)
-            return nil
-        case .onlyInTopic: result.add(.onlyInTopic, key: key.key, count: rowsInTopic - rowsInTable)
-        case .onlyInTable: result.add(.onlyInTable, key: key.key, count: rowsInTable - rowsInTopic)
-        case .different(let columns):
-            result.add(
-                .different, key: key.key, columns: columns.map { groups[key.group].columnNames[$0] }
-            )
+        var (finding, columns) = (TableComparisonResult.Finding.duplicateKey, [String]())
+        if isKeyless || state.copies.copiesInTable <= 1 {
+            switch verdict {
+            case .equal: return nil
+            case .hasPlaceholder where direction == .tableToTopic:
+                result.skip(1, because: .placeholder)
+                return nil
+            case .undecided, .hasPlaceholder: finding = .undecided
+            case .onlyInTopic: finding = .onlyInTopic
+            case .onlyInTable: finding = .onlyInTable
+            case .different(let numbers):
+                (finding, columns) = (.different, numbers.map { groups[key.group].columnNames[$0] })
+            }
         }
+        let isCounted = isKeyless && finding != .undecided
+        let count = isCounted ? abs(state.copies.copiesInTable - state.copies.copiesInTopic) : 1
+        let mayBeForeign = state.history.latestRecord?.mayBeForeign == true
+        if let cause = groups[key.group].explanations[finding]
+            ?? (mayBeForeign ? .foreignRecord : nil)
+        {
+            result.skip(count, because: cause)
+            return nil
+        }
+        result.add(finding, key: key.key, columns: columns, count: count)
+        return finding
+    }
+
+    private func difference(
+        of state: KeyState, key: RowVersion.QualifiedKey, finding: TableComparisonResult.Finding
+    ) -> DifferingKey {
+        let rowsInTopic =
+            groups[key.group].isKeyless
+            ? state.copies.copiesInTopic : finding == .onlyInTable ? 0 : 1
         return DifferingKey(
-            group: key.group, inTable: (rowsInTable, state.rowPayload),
+            group: key.group, inTable: (state.copies.copiesInTable, state.rowPayload),
             inTopic: (rowsInTopic, state.recordPayload), key: key.key)
     }
 }

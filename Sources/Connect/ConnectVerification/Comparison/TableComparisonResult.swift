@@ -23,8 +23,9 @@ package struct TableComparisonResult {
     package internal(set) var tables: [String] = []
     package internal(set) var topics: [String] = []
     package internal(set) var rowCount: Int64 = 0
+    /// The number of rows and records that were not compared, or whose finding is not a proven difference.
     var skippedCount: Int64 = 0
-    /// The reason why the first row or record was skipped, or why the whole table was skipped.
+    /// The first reason why the comparison is not conclusive, or nil if the comparison is conclusive.
     package internal(set) var skipCause: String?
     /// True if a table could not be read to its end, for the reason in `skipCause`.
     package internal(set) var isAbandoned = false
@@ -38,8 +39,6 @@ package struct TableComparisonResult {
     package var differingCount: Int64 { counts.values.reduce(0, +) - (counts[.undecided] ?? 0) }
     package var hasUndecidedKeys: Bool { counts[.undecided] != nil }
     package var hasDuplicateKeys: Bool { counts[.duplicateKey] != nil }
-    /// True if the topic lacks rows, and differs in no other way.
-    package var onlyLacksRows: Bool { counts[.onlyInTable] == differingCount }
 
     /// True if the comparison found a difference for any key, or could not decide whether a key matches.
     package var hasFindings: Bool { !counts.isEmpty }
@@ -54,6 +53,17 @@ package struct TableComparisonResult {
         let index = examples.firstIndex { key < $0.key } ?? examples.count
         examples.insert(Example(key: key, finding: finding, columns: columns), at: index)
         if examples.count > Self.examplesMax { examples.removeLast() }
+    }
+
+    mutating func skip(_ count: Int64, because cause: InconclusiveCause) {
+        skippedCount += count
+        if skipCause == nil { skipCause = cause.reason }
+    }
+
+    /// Replaces the findings with the findings of a later comparison that has included all keys with findings.
+    package mutating func replaceFindings(with later: TableComparisonResult) {
+        skipCause = skipCause ?? later.skipCause
+        (counts, examples) = (later.counts, later.examples)
     }
 
     package var json: JSONValue {
@@ -83,7 +93,7 @@ package enum VerificationOutcome: String {
     /// Every row was compared, and no difference was found.
     case equal
     case different
-    /// No difference was found, but some rows or records could not be compared.
+    /// No difference was found, but the comparison was not conclusive, or some keys are undecided.
     case incomplete
 
     /// Combines the outcomes of all tables. A verification that has found no table is incomplete.

@@ -34,6 +34,12 @@ package protocol CapturedTableReader: AnyObject {
     /// Returns true if the database user's privileges may hide a captured table from `tables`.
     func mayHideTables() throws(ConnectError) -> Bool
 
+    /// True if a tombstone follows each delete event.
+    var writesTombstones: Bool { get }
+
+    /// Returns the reason why the connector omits rows or changes of a table on purpose, or nil if it omits nothing.
+    func omission(in table: String) throws(ConnectError) -> InconclusiveCause?
+
     /// Returns the snapshot event of the table's first row. For an empty table, the event has arbitrary values.
     func sampleEvent(of table: String) throws(ConnectError) -> ConnectRecord
 

@@ -88,4 +88,19 @@ extension Value {
         guard case .map(let entries) = self else { return nil }
         return entries.map { ($0.key.string ?? RowKey($0.key).description, $0.value) }
     }
+
+    /// The value of a struct's field or of a map's entry, or nil if this value has no such field.
+    subscript(field name: String) -> Value? {
+        if case .map(let entries) = self { entries[name] } else { self.struct?[name] }
+    }
+
+    /// The value of a nested field. The result is null if an enclosing field is null, and nil if a field is missing.
+    subscript(path path: [String]) -> Value? {
+        var value = self
+        for name in path where !value.isNull {
+            guard let nested = value[field: name] else { return nil }
+            value = nested
+        }
+        return value
+    }
 }

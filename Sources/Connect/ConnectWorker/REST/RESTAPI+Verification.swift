@@ -1,4 +1,5 @@
 internal import ConnectCore
+internal import ConnectVerification
 internal import HTTP
 internal import TextFormats
 
@@ -11,7 +12,7 @@ extension RESTAPI {
         let name = call.name
         let isStarted = config.targetState(of: name) == .started
         let connector = VerifiedConnectorState(
-            isStarted: isStarted, task: isStarted ? worker.verifiedTasks[name] : nil,
+            isStarted: isStarted, task: isStarted ? worker.verifiedTasks[name] : nil, herder: herder,
             readFailure: { [self] in try failure(ofConnector: name) })
         try verifications.start(
             worker.makeConnectorSetup(config.requireConnector(call.name).settings),
@@ -51,18 +52,32 @@ extension RESTAPI {
         return .json(try verifications.json(of: call.name), status: 202)
     }
 
+    /// Makes a capture task clear its warnings about lost changes, as the signal `clear-warnings` does.
+    func clearWarnings(_ call: Call) throws -> HTTPResponse {
+        let isStarted = try verifierSnapshot(for: call.name).config.targetState(of: call.name) == .started
+        guard isStarted, let task = worker.verifiedTasks[call.name] else {
+            throw RequestError(
+                400, "Only the running task of a change data capture connector can clear its warnings.")
+        }
+        task.checks.withState { $0.isClearingRequested = true }
+        return HTTPResponse(status: 202)
+    }
+
     private static func parseVerificationOptions(in body: JSONValue) throws(RequestError)
         -> VerificationOptions
     {
         let invalid = RequestError(
             400,
-            "The body must be an object that may have the members tables (an array of names) and repair (a Boolean)."
+            "The body must be an object that may have the members tables (an array of names), repair (a Boolean) and "
+                + "acceptLargeRepair (a Boolean)."
         )
         guard let members = body.members else { throw invalid }
         var options = VerificationOptions()
         for member in members {
             if member.name == "repair", let repairs = member.value.bool {
                 options.repairs = repairs
+            } else if member.name == "acceptLargeRepair", let accepts = member.value.bool {
+                options.acceptsLargeRepairs = accepts
             } else if member.name == "tables", let names = member.value.array,
                 names.allSatisfy({ $0.string != nil })
             {

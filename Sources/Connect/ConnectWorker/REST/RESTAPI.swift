@@ -67,6 +67,7 @@ final class RESTAPI: Sendable {
         router.add("POST", "/connectors/{name}/verification") { try $0.startVerification($1) }
         router.add("GET", "/connectors/{name}/verification") { try $0.describeVerification($1) }
         router.add("DELETE", "/connectors/{name}/verification") { try $0.cancelVerification($1) }
+        router.add("DELETE", "/connectors/{name}/warnings") { try $0.clearWarnings($1) }
         router.add("GET", "/connector-plugins") { try $0.listPlugins($1) }
         router.add("GET", "/connector-plugins/{name}/config") { try $0.pluginConfig($1) }
         router.add("PUT", "/connector-plugins/{name}/config/validate") { try $0.validateConfig($1) }

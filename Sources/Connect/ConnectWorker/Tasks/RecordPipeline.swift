@@ -196,11 +196,14 @@ final class RecordPipeline {
 
     /// Decodes a record with the converters. The schema converters stop soon after `isCancelled` starts to return true.
     /// The failure is then an interruption, so the record is neither skipped nor written to the dead-letter topic.
-    func decode(_ consumed: ConsumerRecord, isCancelled: @escaping @Sendable () -> Bool)
-        throws(RecordFailure) -> ConnectRecord
-    {
+    ///
+    /// - Parameter convertsHeaders: False if the headers of the result keep their encoded bytes.
+    func decode(
+        _ consumed: ConsumerRecord, convertsHeaders: Bool = true,
+        isCancelled: @escaping @Sendable () -> Bool
+    ) throws(RecordFailure) -> ConnectRecord {
         let result = SchemaCancellation.withCheck(isCancelled) {
-            Result { () throws(RecordFailure) in try decode(consumed) }
+            Result { () throws(RecordFailure) in try convert(consumed, withHeaders: convertsHeaders) }
         }
         if case .failure(let failure) = result, isCancelled() {
             throw RecordFailure(
@@ -209,7 +212,7 @@ final class RecordPipeline {
         return try result.get()
     }
 
-    private func decode(_ consumed: ConsumerRecord) throws(RecordFailure) -> ConnectRecord {
+    private func convert(_ consumed: ConsumerRecord, withHeaders convertsHeaders: Bool) throws(RecordFailure) -> ConnectRecord {
         let topic = consumed.partition.topic.text
         var record = ConnectRecord(
             topic: topic, partition: consumed.partition.partition, value: .null,
@@ -229,11 +232,12 @@ final class RecordPipeline {
             stage = .headerConverter
             for field in consumed.headers {
                 let name = String(decoding: field.key.array, as: UTF8.self)
-                record.headers.append(
-                    Header(
-                        name,
-                        try header.converter.decodeHeader(
-                            field.value?.array, key: name, topic: topic)))
+                let bytes = field.value?.array
+                let value =
+                    convertsHeaders
+                    ? try header.converter.decodeHeader(bytes, key: name, topic: topic)
+                    : SchemaAndValue(nil, bytes.map(Value.bytes) ?? .null)
+                record.headers.append(Header(name, value))
             }
         } catch {
             throw converterFailure(at: stage, error)

@@ -4,6 +4,7 @@ internal import ConnectAPI
 internal import ConnectCore
 internal import ConnectVerification
 internal import Model
+internal import Ports
 private import Synchronization
 
 /// The records with which a repair writes or deletes one row.
@@ -52,11 +53,14 @@ final class VerifiedTask: Sendable {
     private static let queuedBytesMax = 4 << 20
 
     let checks: TableChecks
+    let herder: LoopBound<Herder>
     /// The signal that the task has ended.
     let end = Interruption()
     private let repair = Mutex<Repair?>(nil)
 
-    init(checks: TableChecks) { self.checks = checks }
+    init(checks: TableChecks, herder: LoopBound<Herder>) {
+        (self.checks, self.herder) = (checks, herder)
+    }
 
     // MARK: The repairing thread
 
@@ -169,11 +173,11 @@ final class VerifiedTasks: Sendable {
 }
 
 extension TableChecks {
-    /// Requests a check of all tables, because the worker does not know the table of a record that it has skipped.
-    func requestAfterSkippedRecord() {
+    /// Records a loss in all tables, because the worker does not know the table of a record that it has skipped.
+    func recordSkippedRecord() {
         withState {
-            $0.ledger.requestChecksOfAllTables(
-                because: "The task has skipped a record because of errors.tolerance",
+            $0.ledger.recordLostEvents(
+                in: nil, because: "The task has skipped a record because of errors.tolerance",
                 isRecurring: true)
         }
     }

@@ -191,7 +191,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         if stateMachine.boundary == nil, services.setup.config[ConnectorSetting.tolerance] == .all {
             options.onSkipped = {
                 [worker = services.worker, job = services.job, secrets = services.secrets] error in
-                checks?.requestAfterSkippedRecord()
+                checks?.recordSkippedRecord()
                 for counter in [TaskCounter.errors, .skipped] {
                     worker.metrics.add(1, to: counter, of: job)
                 }
@@ -202,7 +202,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         }
         producer.setOptions(options)
         guard let checks else { return }
-        let connection = VerifiedTask(checks: checks)
+        let connection = VerifiedTask(checks: checks, herder: control.herder)
         verified = (connection, nil)
         try services.worker.verifiedTasks.add(connection, services)
     }
@@ -213,11 +213,9 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         guard let (connection, version) = verified else { return }
         let checks = connection.checks
         if let ledger = checks.withState({ $0.ledger.version == version ? nil : $0.ledger }) {
-            let settings = checks.settings
             services.publish(
                 tables: ledger.statuses(
-                    connector: services.connectorName, runsChecks: settings.mode != .off,
-                    skipsRowChanges: settings.skipsRowChanges))
+                    connector: services.connectorName, runsChecks: checks.settings.mode != .off))
             verified?.publishedVersion = ledger.version
         }
         guard connection.hasUnconfirmedRecords else { return }
@@ -342,7 +340,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
             warnIfStructBecomesText(transformed)
             return try pipeline.encode(transformed)
         }
-        if encoded == nil, !isFiltered { verified?.task.checks.requestAfterSkippedRecord() }
+        if encoded == nil, !isFiltered { verified?.task.checks.recordSkippedRecord() }
         return encoded
     }
 

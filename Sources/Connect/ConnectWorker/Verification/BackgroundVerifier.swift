@@ -37,10 +37,10 @@ enum BackgroundVerifier {
     /// are off, because the status shows the result of the last command.
     private static func detectRemovedRecords(of task: VerifiedTask, _ services: PluginServices) {
         let ledger = task.checks.withState { $0.ledger }
-        guard ledger.hasComparedTopics else { return }
+        guard ledger.hasTopics else { return }
         do {
             let states = try TopicScanner(verifying: services).topicStates(
-                select: ledger.comparedTopics(among:))
+                select: ledger.recordedTopics(among:))
             task.checks.withState { $0.ledger.updateTopics(to: states, listedFor: ledger) }
         } catch {
             if !task.end.isRequested { services.warn("tableCheckFailed", error) }
@@ -60,7 +60,7 @@ enum BackgroundVerifier {
         var cause = "The connector no longer captures the table."
         var unchecked = Set(options.tables)
         do {
-            let connector = VerifiedConnectorState(isStarted: true, task: task) { nil }
+            let connector = VerifiedConnectorState(isStarted: true, task: task, herder: task.herder) { nil }
             let session = try VerificationSession(services, options: options, connector: connector)
             { _ in }
             for result in try session.compareTables() { unchecked.subtract(result.tables) }

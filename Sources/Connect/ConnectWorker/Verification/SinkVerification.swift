@@ -49,12 +49,12 @@ final class SinkVerification {
         if let cause = rejected.firstCause {
             if groups.isEmpty { session.addWarning(cause) }
             for group in groups.values {
-                session.comparison.countAsSkipped(rejected.count, in: group, because: cause)
+                session.comparison.declare(.skippedValues(cause), in: group, skipping: rejected.count)
             }
         }
         if session.options.tables.isEmpty { try reportEmptyTopics(among: topics, ranges: ranges) }
         let results = try session.compareTablesWithTopics()
-        session.warnOfDeletedRecords(in: ranges, results: results)
+        warnOfDeletedRecords(in: ranges, results: results)
         for warning in reader.warnings { session.addWarning(warning) }
         return results
     }
@@ -72,10 +72,24 @@ final class SinkVerification {
                     "The topic \(topic) has no records, so its table was not compared.")
                 continue
             }
-            session.comparison.countAsSkipped(
-                0, in: try session.comparison.addToGroup(table: "(unknown)", topic: topic),
-                because:
-                    "Kafka has deleted all records of the topic \(topic), so its table cannot be compared."
+            let cause =
+                "Kafka has deleted all records of the topic \(topic), so its table cannot be compared."
+            session.comparison.declare(
+                .skippedValues(cause),
+                in: try session.comparison.addToGroup(table: "(unknown)", topic: topic))
+        }
+    }
+
+    /// Adds a warning for each topic that differs from its table and whose oldest records Kafka has deleted.
+    private func warnOfDeletedRecords(
+        in ranges: TopicScanner.OffsetRanges, results: [TableComparisonResult]
+    ) {
+        let topics = Set(results.filter { $0.outcome == .different }.flatMap(\.topics))
+        for (partition, range) in ranges.sorted(by: { $0.key < $1.key })
+        where range.lowerBound > .zero && topics.contains(partition.topic.text) {
+            session.addWarning(
+                "Kafka has deleted the oldest records of the topic \(partition.topic), so rows that have not changed "
+                    + "since then are only in the table. A topic keeps all rows only with cleanup.policy=compact."
             )
         }
     }

@@ -10,16 +10,19 @@ internal import Records
 /// topic's end offsets before the table scan, and ends when the connector has delivered every change that the scan may
 /// have seen. Each row passes through the connector's transforms and converters before it is compared with a record.
 final class SourceScan {
+    /// A topic whose tables have been read.
+    private struct ScannedTopic {
+        /// The number of the topic's group in `TableComparison`.
+        let group: Int
+        /// The layout of each table's records. Either all these layouts have a key, or none has a key.
+        let layouts: [RecordLayout]
+        /// True if the connector writes the events of only one table to the topic.
+        var hasOneTable = false
+    }
+
     private static let rowsPerProgressReport: Int64 = 32
     /// How often a background scan checks whether DDL is waiting for the scan's lock.
     private static let lockProbeInterval = Duration.seconds(1)
-
-    /// Maps each compared topic to the number of its group in `TableComparison`.
-    private(set) var groups: [String: Int] = [:]
-    /// The groups in which the scan has skipped a table row. The key of a skipped row appears to be only in the topic.
-    private(set) var groupsWithSkippedRows: Set<Int> = []
-    /// The columns that identify a row, for each group whose tables have no key (decision 0415).
-    private(set) var keylessColumns: [Int: Set<String>] = [:]
 
     private let session: VerificationSession
     private let reader: any CapturedTableReader
@@ -27,6 +30,7 @@ final class SourceScan {
     /// The keys that a repair compares, or nil to compare all keys. For a repair, the comparison also keeps the encoded
     /// records as payloads.
     private let repairedKeys: KeyFilter?
+    private var topics: [String: ScannedTopic] = [:]
     private var windowStarts: [TopicPartition: Offset] = [:]
     private var positions: [TopicPartition: Offset] = [:]
 
@@ -38,71 +42,90 @@ final class SourceScan {
         session.beginComparison()
     }
 
+    /// Returns the layout of the table for which the connector has written a record, or nil if the record does not show
+    /// that it belongs to a compared table.
+    func owner(of record: ConnectRecord) -> RecordLayout? {
+        topics[record.topic].flatMap { topic in
+            topic.layouts.first { $0.isOwner(of: record, isOnlyTable: topic.hasOneTable) }
+        }
+    }
+
+    // MARK: Tables
+
     /// Opens the window and reads the tables. A table that cannot be read does not affect the tables of other topics.
     func readTables(_ tables: [RoutedTable]) throws {
-        let topics = Set(tables.map(\.topic)).sorted()
-        windowStarts = try session.scanner.offsetRanges(of: topics).mapValues(\.upperBound)
-        try session.waitUntilStreamIsVisible()
         let tablesByTopic = Dictionary(grouping: tables, by: \.topic)
-        for table in tables {
-            let group = try session.comparison.addToGroup(table: table.name, topic: table.topic)
-            if keylessColumns[group] == nil,
-                let columns = Self.keylessColumns(of: tablesByTopic[table.topic] ?? [])
-            {
-                keylessColumns[group] = columns
-                session.comparison.declareKeyless(group)
-            }
-            do {
-                if let cause = try incomparabilityCause(of: table, in: group) {
-                    groupsWithSkippedRows.insert(group)
-                    session.comparison.countAsSkipped(0, in: group, because: cause)
-                } else {
-                    try readRows(of: table, into: group)
-                }
-            } catch {
+        windowStarts = try session.scanner.offsetRanges(of: tablesByTopic.keys.sorted())
+            .mapValues(\.upperBound)
+        try session.waitUntilStreamIsVisible()
+        for table in tables where tablesByTopic[table.topic]?.first?.name == table.name {
+            let members = tablesByTopic[table.topic] ?? []
+            let group = try members.map {
+                try session.comparison.addToGroup(table: $0.name, topic: $0.topic)
+            }[0]
+            do { try readTables(members, into: group) } catch {
                 try session.services.interruption.check()
                 session.comparison.abandon(
                     group, because: "\(error)".masking(session.services.secrets))
             }
         }
         // The records of a table that is created after this query are in the window, so they cause no difference.
-        for table in try router.newTables(routedTo: Set(topics)) {
-            guard let group = groups[table.topic] else { continue }
-            session.comparison.abandon(
-                group,
-                because:
-                    "The table \(table.name) was created during the verification, and shares the topic \(table.topic). "
-                    + "Repeat the verification.")
-        }
+        guard try !router.mayMergeTables() else { return }
+        for (name, topic) in topics { topics[name]?.hasOneTable = topic.layouts.count == 1 }
     }
 
-    /// Returns the columns of all tables of a topic, or nil unless the columns identify the rows of each table.
-    private static func keylessColumns(of tables: [RoutedTable]) -> Set<String>? {
-        var all = Set<String>()
+    /// Reads the tables that share a topic, unless a comparison could not prove any difference.
+    private func readTables(_ tables: [RoutedTable], into group: Int) throws {
+        guard let layouts = try deriveLayouts(of: tables, in: group) else { return }
+        if layouts[0].isKeyless { session.comparison.declareKeyless(group) }
+        for (table, layout) in zip(tables, layouts) {
+            if let cause = try reader.omission(in: table.name) { declare(cause, in: group) }
+            if layout.discardsDeletes { declare(.discardedDeletes, in: group) }
+        }
+        if let other = try session.connectorWithSamePrefix(writingTo: tables[0].topic) {
+            declare(.sharedPrefix(connector: other), in: group)
+        }
+        guard session.comparison.canFindDifferences(in: group) else { return }
+        for (table, layout) in zip(tables, layouts) {
+            try readRows(of: table, layout: layout, into: group)
+        }
+        topics[tables[0].topic] = ScannedTopic(group: group, layouts: layouts)
+    }
+
+    /// Returns the layout of each table's records, or nil if the records of any table cannot be read reliably.
+    private func deriveLayouts(of tables: [RoutedTable], in group: Int) throws -> [RecordLayout]? {
+        var layouts: [RecordLayout] = []
         for table in tables {
-            guard case .success(.columns(let columns)) = table.identity else { return nil }
-            all.formUnion(columns)
+            try session.reportProgress("listing the tables")
+            // A repair copies the sample's metadata into delete events, so the sample must be newer than the window.
+            let event = try reader.sampleEvent(of: table.name)
+            do throws(ConnectError) {
+                layouts.append(
+                    try RecordLayout(
+                        event: event, writesTombstones: reader.writesTombstones, pipeline: session))
+            } catch {
+                guard error.kind == .data else { throw error }
+                let text = "\(table.name): \(error)".masking(session.services.secrets)
+                declare(.unreadableLayout(text), in: group)
+                return nil
+            }
         }
-        return all
-    }
-
-    /// Returns the reason why the records do not identify the rows of a table. Throws if the table is unreadable.
-    private func incomparabilityCause(of table: RoutedTable, in group: Int) throws -> String? {
-        switch try table.identity.get() {
-        case .key: return nil
-        case .unavailable(let cause): return cause
-        case .columns:
-            guard keylessColumns[group] == nil else { return nil }
-            return
-                "The events of \(table.name) have no key, but the table shares its topic with a table that has a key. "
+        guard Set(layouts.map(\.isKeyless)).count == 1 else {
+            let text =
+                "A table without a key shares its topic with a table that has a key. "
                 + "Add a primary key, or set message.key.columns."
+            declare(.unreadableLayout(text), in: group)
+            return nil
         }
+        return layouts
     }
 
-    private func readRows(of table: RoutedTable, into group: Int) throws {
+    private func declare(_ cause: InconclusiveCause, in group: Int) {
+        session.comparison.declare(cause, in: group)
+    }
+
+    private func readRows(of table: RoutedTable, layout: RecordLayout, into group: Int) throws {
         var count: Int64 = 0
-        // A table without a key compares only the envelope's `after` row, which has no metadata fields.
-        var metadataFields: Set<String>? = keylessColumns[group] == nil ? nil : []
         var nextProbe = session.services.uptime + Self.lockProbeInterval
         try reader.readRows(of: table.name) { event in
             if count.isMultiple(of: Self.rowsPerProgressReport) {
@@ -113,33 +136,22 @@ final class SourceScan {
             }
             count += 1
             try session.countRead()
-            let (row, record, excluded): (DigestedRow, ProducerRecord, Set<String>)
+            let expected: (row: DigestedRow, record: ProducerRecord)?
             do throws(ConnectError) {
-                guard let expected = try expectedRow(for: event, in: table.topic, group: group)
-                else { return }
-                (row, record) = expected
-                excluded =
-                    if let metadataFields {
-                        metadataFields
-                    } else {
-                        try findMetadataFields(in: row, of: event, topic: table.topic, group: group)
-                    }
-                metadataFields = excluded
+                expected = try expectedRow(for: event, in: table.topic, layout: layout)
             } catch {
-                groupsWithSkippedRows.insert(group)
-                return try session.countAsSkipped("A row of \(table.name)", in: group, after: error)
+                return try session.countAsSkipped(
+                    "A row of \(table.name)", in: group, after: error,
+                    as: InconclusiveCause.skippedRow)
             }
-            guard repairedKeys?.mayContain(row.key) != false else { return }
+            guard let (row, record) = expected else { return }
             try session.comparison.add(
-                DigestedRow(
-                    key: row.key, columns: row.columns.filter { !excluded.contains($0.name) }),
-                to: group,
+                row, to: group,
                 payload: repairedKeys == nil ? [] : Correction(record, for: event).payload)
         }
-        groups[table.topic] = group
         // The scan converts rows as the task does, so the comparison cannot detect a value that the conversion loses.
         if let cause = reader.missingValuesCause(in: table.name) {
-            session.comparison.countAsSkipped(0, in: group, because: cause)
+            declare(.skippedValues(cause), in: group)
         }
     }
 
@@ -157,117 +169,96 @@ final class SourceScan {
         nextProbe = session.services.uptime + Self.lockProbeInterval
     }
 
-    /// Returns the record of an event and the row that a consumer would decode from it, or nil if a transform drops the
-    /// event.
-    private func expectedRow(for event: ConnectRecord, in topic: String, group: Int)
-        throws(ConnectError)
-        -> (row: DigestedRow, record: ProducerRecord)?
+    /// Returns the record of an event and the row that a consumer would decode from the record. Returns nil if a repair
+    /// does not compare the row's key.
+    private func expectedRow(for event: ConnectRecord, in topic: String, layout: RecordLayout)
+        throws(ConnectError) -> (row: DigestedRow, record: ProducerRecord)?
     {
-        let (encoded, decoded): (ProducerRecord, ConnectRecord)
-        do throws(RecordFailure) {
-            guard let record = try session.pipeline.transform(event) else { return nil }
-            encoded = try session.pipeline.encode(record)
-            decoded = try session.decode(encoded)
-        } catch {
-            throw error.error
+        guard let record = try session.transform(event), record.topic == topic else {
+            throw ConnectError(.data, "The transforms drop the row, or route it to another topic.")
         }
-        guard decoded.topic == topic else {
-            throw ConnectError(
-                .failed,
-                "The transforms select the topic by the contents of a row, "
-                    + "so no topic is a copy of the table of \(event.topic).",
-                remedy: "Select other tables with --table.")
+        if repairedKeys != nil {
+            let key = ConnectRecord(topic: topic, key: record.key, value: .null)
+            guard try isCompared(session.encode(key)) else { return nil }
         }
-        if let columns = keylessColumns[group],
-            ChangeEventContents.columnNames(of: decoded)?.isSubset(of: columns) == false
-        {
+        let encoded = try session.encode(record)
+        let decoded = try session.decode(encoded)
+        guard !layout.hasUnknownColumn(decoded) else {
             throw ConnectError(
                 .failed,
                 "The columns of the records for \(topic) have changed during the verification.",
                 remedy: "Repeat the verification.")
         }
-        guard case .write(let row) = effects(of: decoded, in: group)?.last else {
-            throw ConnectError(.data, "The record for this row has a null key or a null value.")
+        guard
+            case .write(let row)? = layout.effects(of: decoded, isPlaceholder: reader.isPlaceholder)?
+                .last
+        else {
+            throw ConnectError(.data, "The record for this row has no key, or looks like a deletion.")
         }
-        return (row, encoded)
+        return repairedKeys?.mayContain(row.key) == false ? nil : (row, encoded)
     }
 
-    /// Returns the effects of a decoded record on the rows of a group, or nil if the record does not identify its row.
-    private func effects(of record: ConnectRecord, in group: Int) -> [RowEffect]? {
-        if let columns = keylessColumns[group] {
-            return ChangeEventContents.keylessEffects(of: record, columns: columns)
-        }
-        return ChangeEventContents.rowEffect(of: record, isPlaceholder: reader.isPlaceholder)
-            .map { [$0] }
+    /// Returns false if a record's key shows that a repair does not need the record. This method decodes only the key,
+    /// which is much cheaper than decoding the value.
+    private func isCompared(_ record: ProducerRecord) throws(ConnectError) -> Bool {
+        guard let repairedKeys, record.key != nil else { return true }
+        var withoutValue = record
+        withoutValue.value = nil
+        let key = try session.decode(withoutValue).key.value
+        return key.isNull || repairedKeys.mayContain(RowKey(key))
     }
 
-    /// Returns the fields of `row` that depend on the metadata of `event`, such as a timestamp that a transform adds.
-    private func findMetadataFields(
-        in row: DigestedRow, of event: ConnectRecord, topic: String, group: Int
-    )
-        throws(ConnectError) -> Set<String>
-    {
-        let other =
-            try expectedRow(
-                for: ChangeEventContents.changingMetadata(of: event), in: topic, group: group)?.row
-            ?? row
-        let changed = row.columns.filter { column in !other.columns.contains { $0 == column } }
-        guard changed.count < row.columns.count else {
-            throw ConnectError(
-                .failed, "The records of \(topic) have no field that depends only on the row.",
-                remedy:
-                    "Use a value converter that keeps the fields of a record, such as JsonConverter."
-            )
-        }
-        return Set(changed.map(\.name))
-    }
+    // MARK: Topics
 
-    /// Adds the topics' unread records to the comparison. Returns the current offset range of each partition.
-    @discardableResult
-    func readNewRecords() throws -> TopicScanner.OffsetRanges {
-        let ranges = try session.scanner.offsetRanges(of: groups.keys.sorted())
+    /// Adds the topics' unread records to the comparison.
+    func readNewRecords() throws {
+        let ranges = try session.scanner.offsetRanges(of: topics.keys.sorted())
+        for (partition, range) in ranges where range.lowerBound > .zero {
+            if let topic = topics[partition.topic.text] { declare(.expiredRecords, in: topic.group) }
+        }
         try session.readTopics(ranges.starting(at: positions)) { records in
+            guard let topic = records.first.flatMap({ topics[$0.partition.topic.text] }) else {
+                return
+            }
             for record in records {
                 try session.countRead()
-                try addTopicRecord(record)
+                do { try add(record, of: topic) } catch let error as ConnectError {
+                    try session.countAsSkipped(
+                        "The record at offset \(record.offset.rawValue) of \(record.partition)",
+                        in: topic.group, after: error, as: InconclusiveCause.skippedRecord)
+                }
             }
         }
         positions = ranges.mapValues(\.upperBound)
-        return ranges
     }
 
-    private func addTopicRecord(_ record: ConsumerRecord) throws {
-        guard let group = groups[record.partition.topic.text] else { return }
-        var subject: String {
-            "The record at offset \(record.offset.rawValue) of \(record.partition)"
-        }
-        let decoded: ConnectRecord
-        do { decoded = try session.decode(record) } catch {
-            return try session.countAsSkipped(subject, in: group, after: error.error)
-        }
-        guard let effects = effects(of: decoded, in: group) else {
-            // A consumer that applies events by key cannot use an event from before the table had a key. The row
-            // therefore counts as missing until a repair or a change has written the row with its key.
-            let isEventOrTombstone =
-                ChangeEventContents.connectorName(of: decoded) != nil || decoded.value.value.isNull
-            if keylessColumns[group] == nil, isEventOrTombstone { return }
-            let cause =
-                keylessColumns[group] == nil
-                ? "The record has no key."
-                : "The table has no key, but the record has a key or lacks the old or the new row."
-            return try session.countAsSkipped(subject, in: group, after: ConnectError(.data, cause))
-        }
-        let origin = session.scanner.origin(
-            of: record.partition, offset: record.offset.rawValue,
-            timestamp: record.timestamp.rawValue,
-            isInWindow: record.offset >= windowStarts[record.partition] ?? .zero)
+    private func add(_ record: ConsumerRecord, of topic: ScannedTopic) throws {
         let copy = ProducerRecord(
             topic: record.partition.topic, partition: record.partition.partition, key: record.key,
             value: record.value, headers: record.headers)
+        guard try isCompared(copy) else { return }
+        let decoded = try session.decode(copy)
+        let owner = owner(of: decoded)
+        let layout = owner ?? topic.layouts[0]
+        guard let effects = layout.effects(of: decoded, isPlaceholder: reader.isPlaceholder) else {
+            // A consumer that applies events by key cannot use an event from before the table had a key. The row
+            // therefore counts as missing until a repair or a change has written the row with its key.
+            let isOwnOrEmpty = owner != nil || decoded.value.value.isNull
+            if !layout.isKeyless, decoded.key.value.isNull, isOwnOrEmpty { return }
+            throw ConnectError(
+                .data, "The record lacks a key or a field that the connector's records have now.")
+        }
+        var origin = session.scanner.origin(
+            of: record.partition, offset: record.offset.rawValue,
+            timestamp: record.timestamp.rawValue,
+            isInWindow: record.offset >= windowStarts[record.partition] ?? .zero)
         for effect in effects {
+            if owner == nil, layout.isKeyless { return declare(.foreignRecord, in: topic.group) }
             if let key = effect.key, repairedKeys?.mayContain(key) == false { continue }
+            // After a deletion by any producer, a consumer certainly lacks the row.
+            if case .write = effect { origin.mayBeForeign = owner == nil }
             try session.comparison.add(
-                effect, from: origin, to: group,
+                effect, from: origin, to: topic.group,
                 payload: repairedKeys == nil ? [] : Correction(records: [copy]).payload)
         }
     }

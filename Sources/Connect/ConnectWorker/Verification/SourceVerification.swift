@@ -18,10 +18,6 @@ final class SourceVerification {
     private let router: TableRouter
     /// The reason why a repair has left differences in a topic, by topic.
     private var repairObstacles: [String: String] = [:]
-    /// The topics whose oldest records Kafka has deleted.
-    private var shortenedTopics: Set<String> = []
-    /// The states that the topics had before the first comparison, by name.
-    private var topicStates: [String: TableCheckLedger.TopicState] = [:]
 
     init(_ session: VerificationSession, reader: any CapturedTableReader) {
         (self.session, self.reader) = (session, reader)
@@ -36,41 +32,89 @@ final class SourceVerification {
         }
         let ticket = session.task?.checks.withState { $0.ledger.ticket }
         let tables = try router.selectedTables()
-        // Wait for the events of all earlier changes. An old event that arrives after the comparison could overwrite
-        // the latest record of its key, although the status shows the table as verified.
-        if ticket != nil {
+        if let checks = session.task?.checks {
+            // Wait for the events of all earlier changes. An old event that arrives after the comparison could
+            // overwrite the latest record of its key, although the status shows the table as verified.
             try session.waitUntilStreamed(by: reader)
-            let topics = Set(tables.map(\.topic))
-            topicStates = try session.scanner.topicStates { $0.filter(topics.contains) }
+            try recordTopics(of: tables, in: checks)
         }
-        var (results, differingKeys) = try compare(tables)
+        var (results, keys) = try compare(tables)
         var isRepairUnfinished = false
-        for _ in 0..<Self.repairsMax {
-            guard session.options.repairs, let task = session.task else { break }
-            // Also compare the topics with undecided keys again, because these keys may turn out to differ.
-            let topics = Set(results.filter(\.hasFindings).flatMap(\.topics))
-            guard !topics.isEmpty else { break }
+        if session.options.repairs, let task = session.task, results.contains(where: \.hasFindings) {
             record(results, ticket: .intermediate)
-            let differing = Set(results.filter { $0.differingCount > 0 }.flatMap(\.topics))
-            let repair = try TopicRepair(session, reader: reader, router: router, task: task)
-                .run(tables.filter { differing.contains($0.topic) }, keys: differingKeys)
-            repairObstacles = repair.obstacles
-            isRepairUnfinished = repair.isUnfinished || results.contains(where: \.hasUndecidedKeys)
-            let repeated: [TableComparisonResult]
-            (repeated, differingKeys) = try compare(tables.filter { topics.contains($0.topic) })
-            results = results.map { earlier in
-                var result = repeated.first { $0.topics == earlier.topics } ?? earlier
-                result.repairedCount =
-                    earlier.repairedCount + repair.counts[earlier.topics[0], default: 0]
-                return result
-            }
-            if repair.counts.isEmpty, !isRepairUnfinished { break }
+            isRepairUnfinished = try repair(tables, keys: keys, results: &results, task: task)
         }
         if let ticket { record(results, ticket: ticket, isRepairUnfinished: isRepairUnfinished) }
-        for result in results where result.differingCount > 0 {
-            repairObstacle(of: result).map { session.addWarning("\(result.topics[0]): \($0)") }
-        }
+        for result in results { addWarnings(about: result) }
         return results
+    }
+
+    private func recordTopics(of tables: [RoutedTable], in checks: TableChecks) throws {
+        let topics = Set(tables.map(\.topic))
+        let states = try session.scanner.topicStates { $0.filter(topics.contains) }
+        checks.withState { state in
+            for table in tables {
+                state.ledger.recordTopic(table.topic, state: states[table.topic], of: table.name)
+            }
+        }
+    }
+
+    /// Repairs the topics that have findings, and updates their results. Returns true if concurrent changes have
+    /// prevented a decision or a correction.
+    ///
+    /// - Parameter keys: The keys that differ or are undecided. An undecided key may turn out to differ.
+    private func repair(
+        _ tables: [RoutedTable], keys: KeyFilter, results: inout [TableComparisonResult],
+        task: VerifiedTask
+    ) throws -> Bool {
+        let permitted = Set(results.filter(announceRepair).flatMap(\.topics))
+        for _ in 0..<Self.repairsMax {
+            let topics = permitted.intersection(results.filter(\.hasFindings).flatMap(\.topics))
+            guard !topics.isEmpty else { return false }
+            let outcome = try TopicRepair(session, reader: reader, router: router, task: task)
+                .run(tables.filter { topics.contains($0.topic) }, keys: keys)
+            for later in outcome.results {
+                guard !later.isAbandoned,
+                    let index = results.firstIndex(where: { $0.topics == later.topics })
+                else {
+                    session.addWarning("A repair of \(later.topics[0]) has failed. \(later.skipCause ?? "")")
+                    continue
+                }
+                results[index].replaceFindings(with: later)
+                results[index].repairedCount += later.repairedCount
+            }
+            for topic in outcome.topicsWithUndeletedRows {
+                repairObstacles[topic] =
+                    "A repair cannot delete the rows that are only in the topic, because it cannot construct the "
+                    + "records that the transforms and the converters would produce."
+            }
+            guard outcome.isUnfinished else { return false }
+        }
+        return true
+    }
+
+    /// Reports the size of a topic's repair before anything is written. Returns false if the repair needs consent.
+    private func announceRepair(of result: TableComparisonResult) -> Bool {
+        guard let plan = RepairPlan(result) else { return true }
+        session.announce(plan)
+        guard plan.isLarge, !session.options.acceptsLargeRepairs else { return true }
+        repairObstacles[result.topics[0]] =
+            "The repair has written nothing, because it would correct \(result.differingCount) rows. If the "
+            + "differences are not intended, run martlet connect verify \(session.services.connectorName) "
+            + "--repair --yes."
+        return false
+    }
+
+    private func addWarnings(about result: TableComparisonResult) {
+        if result.differingCount > 0, let obstacle = repairObstacle(of: result) {
+            session.addWarning("\(result.topics[0]): \(obstacle)")
+        }
+        for table in result.tables
+        where session.task?.checks.withState({ $0.ledger.hasLostEvents(in: table) }) == true {
+            session.addWarning(
+                "Consumers may have missed changes of \(table) that no comparison can find. The connector's status "
+                    + "shows the cause until you run martlet connect clear-warnings.")
+        }
     }
 
     private func repairObstacle(of result: TableComparisonResult) -> String? {
@@ -80,22 +124,21 @@ final class SourceVerification {
             + "Make the key unique, for example with message.key.columns."
     }
 
-    /// Compares tables with their topics. Returns the results, and the differing keys if a repair needs them.
+    /// Compares tables with their topics. Returns the results, and the keys that differ or are undecided.
     private func compare(_ tables: [RoutedTable]) throws -> ([TableComparisonResult], KeyFilter) {
         let scan = SourceScan(session, reader: reader, router: router)
         try scan.readTables(tables)
         try reader.markLogPosition()
-        var keys = KeyFilter()
-        var ranges = try scan.readNewRecords()
-        var results = try session.compareTablesWithTopics()
-        // Wait for the connector only if some rows differ, because undelivered changes may explain those differences.
-        if results.contains(where: \.hasFindings) {
-            try session.waitUntilMarkIsReached(by: reader)
-            ranges = try scan.readNewRecords()
-            results = try session.compareTablesWithTopics { keys.insert($0.key) }
+        if session.task == nil {
+            // A connector that is not running cannot catch up, which matters only if some rows differ.
+            try scan.readNewRecords()
+            let results = try session.compareTablesWithTopics()
+            guard results.contains(where: \.hasFindings) else { return (results, KeyFilter()) }
         }
-        session.warnOfDeletedRecords(in: ranges, results: results)
-        shortenedTopics.formUnion(ranges.filter { $1.lowerBound > .zero }.map(\.key.topic.text))
+        try session.waitUntilMarkIsReached(by: reader)
+        try scan.readNewRecords()
+        var keys = KeyFilter()
+        let results = try session.compareTablesWithTopics(onFinding: { keys.insert($0) })
         return (results, keys)
     }
 
@@ -123,8 +166,6 @@ final class SourceVerification {
                 && (result.hasUndecidedKeys || isRepairUnfinished)
             checks.withState { state in
                 for table in result.tables {
-                    let topic = result.topics[0]
-                    state.ledger.recordTopic(topic, state: topicStates[topic], of: table)
                     state.ledger.record(
                         outcome, of: table, ticket: needsRetry ? .intermediate : ticket, now: now,
                         readingTime: readingTime)
@@ -140,11 +181,7 @@ final class SourceVerification {
     private func outcome(of result: TableComparisonResult) -> TableCheckLedger.Outcome {
         let cause = result.skipCause.map { String($0.prefix(Self.detailLengthMax)) }
         if result.differingCount > 0 {
-            let mayHaveExpired =
-                result.onlyLacksRows && !shortenedTopics.isDisjoint(with: result.topics)
-            return .differs(
-                rows: result.differingCount, mayHaveExpired: mayHaveExpired,
-                repairObstacle: repairObstacle(of: result))
+            return .differs(rows: result.differingCount, repairObstacle: repairObstacle(of: result))
         }
         if let cause { return result.isAbandoned ? .failed(cause) : .unverifiable(cause) }
         return result.hasFindings ? Self.undecided : .equal

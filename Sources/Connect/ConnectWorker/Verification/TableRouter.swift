@@ -3,34 +3,19 @@ internal import ConnectVerification
 
 /// A captured table, and the topic that receives its events after the transforms.
 struct RoutedTable {
-    /// The part of a record that identifies a row of the table.
-    enum RowIdentity {
-        case key
-        /// The table has no key, so the values of these columns identify a row (decision 0415).
-        case columns(Set<String>)
-        /// The records do not identify their rows, for the given reason. The table cannot be compared.
-        case unavailable(String)
-    }
-
     let description: CapturedTableDescription
     let topic: String
-    /// The identity of the rows, or the error that has prevented reading the table.
-    let identity: Result<RowIdentity, ConnectError>
 
     var name: String { description.name }
 }
 
 /// The component that finds the topic of each captured table, by passing a sample event through the transforms.
-///
-/// A topic must be compared with all tables that are routed to the topic. Otherwise the rows of an omitted table would
-/// appear to be only in the topic, and a repair would delete them.
 final class TableRouter {
     private let session: VerificationSession
     private let reader: any CapturedTableReader
-    /// The names of the tables that were captured when the verification began.
-    private var listedNames: Set<String> = []
-    /// An event of any readable table, which substitutes for the sample of a table that cannot be read.
-    private var substituteSample: ConnectRecord?
+    /// True once a transform has changed the topic of a table, or if the topic of a table is unknown.
+    private var hasReroutedTable = false
+    private var routedNames: Set<String> = []
 
     init(_ session: VerificationSession, reader: any CapturedTableReader) {
         (self.session, self.reader) = (session, reader)
@@ -39,94 +24,64 @@ final class TableRouter {
     /// Returns the selected tables, and all other tables that share a topic with a selected table.
     func selectedTables() throws -> [RoutedTable] {
         let (tables, options) = (try reader.tables(), session.options)
-        listedNames = Set(tables.map(\.name))
-        let unknown = options.tables.first { !listedNames.contains($0) }
-        if let unknown, options.backgroundRate == nil {
+        let names = Set(tables.map(\.name))
+        if let unknown = options.tables.first(where: { !names.contains($0) }),
+            options.backgroundRate == nil
+        {
             let example = tables.first { $0.name.hasSuffix(".\(unknown)") } ?? tables.first
             throw ConnectError(
                 .failed, "The connector captures no table named \(unknown).",
                 remedy: "Use a qualified name, such as \(example?.name ?? "public.orders").")
         }
-        let ownTopics = Set(tables.filter { options.selects($0.name) }.map(\.topic))
-        let routed = try route(tables, thatMayUse: ownTopics)
+        let routed = try tables.map(route)
         let topics = Set(routed.filter { options.selects($0.name) }.map(\.topic))
         return routed.filter { topics.contains($0.topic) }
     }
 
-    /// Returns the tables that have been created since the verification began, and that are routed to `topics`.
-    func newTables(routedTo topics: Set<String>) throws -> [RoutedTable] {
-        let added = try reader.tables().filter { !listedNames.contains($0.name) }
-        return try route(added, thatMayUse: topics).filter { topics.contains($0.topic) }
+    /// Returns true if the transforms may write the events of a table to another topic than the table's own topic. The
+    /// caller must call this method after its table scan, so that the result covers the tables that were created since
+    /// the verification began.
+    func mayMergeTables() throws -> Bool {
+        guard !session.pipeline.steps.isEmpty else { return false }
+        for table in try reader.tables() where !hasReroutedTable && !routedNames.contains(table.name)
+        {
+            _ = try route(table)
+        }
+        return try hasReroutedTable || reader.mayHideTables()
     }
 
-    /// Routes tables. If the connector has no transforms, the result omits the tables whose topic is not in `topics`,
-    /// which saves a query for each of these tables.
-    private func route(_ tables: [CapturedTableDescription], thatMayUse topics: Set<String>) throws
-        -> [RoutedTable]
-    {
-        let candidates = tables.filter {
-            !session.pipeline.steps.isEmpty || topics.contains($0.topic)
-        }
-        return try candidates.map(route).map { table in
-            guard case .failure = table.identity, var event = substituteSample else { return table }
-            event.topic = table.topic
-            return RoutedTable(
-                description: table.description, topic: try transform(event).topic,
-                identity: table.identity)
-        }
-    }
-
+    /// Returns the topic of a table. A table that cannot be read keeps its own topic, and the scan reports the error.
     private func route(_ table: CapturedTableDescription) throws -> RoutedTable {
+        guard !session.pipeline.steps.isEmpty else {
+            return RoutedTable(description: table, topic: table.topic)
+        }
         try session.reportProgress("listing the tables")
+        routedNames.insert(table.name)
         let event: ConnectRecord
         do { event = try reader.sampleEvent(of: table.name) } catch {
             try session.services.interruption.check()
-            return RoutedTable(description: table, topic: table.topic, identity: .failure(error))
+            hasReroutedTable = true
+            return RoutedTable(description: table, topic: table.topic)
         }
-        substituteSample = event
-        let transformed = try transform(event)
-        let identity: RoutedTable.RowIdentity =
-            transformed.key.value.isNull ? try keylessIdentity(of: table, sample: event) : .key
-        return RoutedTable(
-            description: table, topic: transformed.topic, identity: .success(identity))
+        let topic = try topic(of: event)
+        if topic != table.topic { hasReroutedTable = true }
+        return RoutedTable(description: table, topic: topic)
     }
 
-    /// Returns the identity of the rows of a table whose records have no key.
-    private func keylessIdentity(of table: CapturedTableDescription, sample: ConnectRecord) throws
-        -> RoutedTable.RowIdentity
-    {
-        let consequence = "so the topic can be neither compared with the table nor repaired."
-        guard sample.key.value.isNull else {
-            return .unavailable(
-                "The transforms remove the key from the events of \(table.name), \(consequence)")
-        }
-        // The transforms must keep both rows of an update event, and must change both rows in the same way.
-        let update = try transform(ChangeEventContents.changingMetadata(of: sample))
-        let hashes = ChangeEventContents.keylessRowHashes(of: update)
-        guard hashes.count == 2, hashes[0] == hashes[1],
-            let columns = ChangeEventContents.columnNames(of: update)
-        else {
-            return .unavailable(
-                "The events of \(table.name) have no key and lack the complete old row of an update, \(consequence) "
-                    + "Add a primary key, or set message.key.columns.")
-        }
-        return .columns(columns)
-    }
-
-    /// Returns a sample event after the transforms.
+    /// Returns the topic of a sample event after the transforms.
     ///
     /// This method skips a transform that drops or rejects the sample. The table's other rows may pass that transform,
     /// and the later transforms then determine the topic of these rows.
-    private func transform(_ event: ConnectRecord) throws(ConnectError) -> ConnectRecord {
+    private func topic(of event: ConnectRecord) throws(ConnectError) -> String {
         var record = event
         for step in session.pipeline.steps {
             do {
                 if try step.applies(to: record) { record = try step.apply(to: record) ?? record }
             } catch {
-                // If the transform also rejects rows of the table, the scan reports the error.
+                // The scan reports that the transform rejects the sample.
                 guard error.kind == .data else { throw error }
             }
         }
-        return record
+        return record.topic
     }
 }

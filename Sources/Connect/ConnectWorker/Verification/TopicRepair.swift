@@ -6,33 +6,17 @@ internal import Model
 internal import Records
 
 /// One repair of a capture connector's topics (decision 0375). The repair compares the differing keys again, and has
-/// the connector's task write a snapshot event or a delete event for each key that still differs.
+/// the connector's task write a snapshot event or a delete event for each key that still differs. It then reads the
+/// new records of the topics, to confirm that the differences have disappeared.
 struct TopicRepair {
-    /// The records with which the connector deletes a row of a topic, after the transforms.
-    private struct DeletionTemplate {
-        let records: [ConnectRecord]
-        /// The connector's `topic.prefix`.
-        let connectorName: String?
-    }
-
     struct Outcome {
-        /// The number of corrected rows in each topic.
-        var counts: [String: Int64] = [:]
-        /// The reason why the repair cannot remove all differences from a topic, by topic.
-        var obstacles: [String: String] = [:]
+        /// The comparison of the repaired keys after the repair, with the number of corrected rows.
+        var results: [TableComparisonResult] = []
+        /// The topics in which the repair could not construct the delete events for some rows.
+        var topicsWithUndeletedRows: Set<String> = []
         /// True if concurrent changes have prevented some corrections, so that another repair may succeed.
         var isUnfinished = false
     }
-
-    /// The reason why a repair cannot delete a row from a topic.
-    private struct Obstacle: Error {
-        let cause: String
-    }
-
-    private static let hiddenTables = Obstacle(
-        cause:
-            "they may belong to a captured table that the database user cannot see. Grant SELECT on all databases, or "
-            + "list only readable tables by name in table.include.list")
 
     private let session: VerificationSession
     private let reader: any CapturedTableReader
@@ -48,52 +32,58 @@ struct TopicRepair {
 
     /// Repairs the topics of `tables`, and returns when Kafka has the records.
     func run(_ tables: [RoutedTable], keys: KeyFilter) throws -> Outcome {
-        guard !tables.isEmpty else { return Outcome() }
         let topics = Set(tables.map { Identifier($0.topic) })
         try session.waitForTask("waiting for another repair") { task.beginRepair(of: topics) }
         defer { task.endRepair() }
-        // A table that the user cannot see can share another table's topic only if a transform routes it there.
-        let mayShareTopics = try !session.pipeline.steps.isEmpty && reader.mayHideTables()
         let scan = SourceScan(session, reader: reader, router: router, repairing: keys)
         try scan.readTables(tables)
-        var templates: [Int: DeletionTemplate] = [:]
-        for table in tables {
-            guard let group = scan.groups[table.topic], templates[group] == nil else { continue }
-            templates[group] = try deletionTemplate(of: table)
-        }
         // Write the scanned rows only after the task has delivered all changes that the scan has seen.
         try session.waitUntilStreamed(by: reader)
         try scan.readNewRecords()
-        var obstacles: [Int: String] = [:]
+        var outcome = Outcome()
         // Write all deletions first. A deleted row and a new row can have different record keys although a consumer
         // treats them as one row, for example after a column was added to the primary key.
-        _ = try session.compareTablesWithTopics { difference in
-            guard difference.inTopic.count > difference.inTable.count,
-                let template = templates[difference.group]
-            else { return }
-            do {
-                guard !mayShareTopics else { throw Self.hiddenTables }
-                try deleteSurplusRows(difference, template: template, scan: scan)
-            } catch let error as Obstacle {
-                obstacles[difference.group] =
-                    "A repair cannot delete the rows that are only in the topic, because \(error.cause)."
+        _ = try session.compareTablesWithTopics(onDifference: { difference in
+            guard difference.inTopic.count > difference.inTable.count else { return }
+            let last = try Correction(payload: difference.inTopic.payload).records[0]
+            guard let records = try deletion(of: difference.key, after: last, scan: scan) else {
+                outcome.topicsWithUndeletedRows.insert(last.topic.text)
+                return
             }
-        }
-        let results = try session.compareTablesWithTopics { difference in
+            try deleteSurplusRows(difference, with: records)
+        })
+        _ = try session.compareTablesWithTopics(onDifference: { difference in
             let (inTable, inTopic) = (difference.inTable, difference.inTopic)
-            guard inTable.count >= inTopic.count, templates[difference.group] != nil else { return }
+            guard inTable.count >= inTopic.count else { return }
             try enqueue(
                 Correction(payload: inTable.payload), times: max(inTable.count - inTopic.count, 1))
-        }
+        })
         try session.waitForTask("writing the corrections") { task.repairSummary != nil }
-        var outcome = Outcome()
-        for (topic, count) in task.repairSummary?.counts ?? [:] {
-            outcome.counts[topic.text] = count
+        let summary = task.repairSummary ?? VerifiedTask.RepairSummary()
+        try waitForTransactionMarkers(in: topics.map(\.text))
+        try scan.readNewRecords()
+        outcome.results = try session.compareTablesWithTopics().map { result in
+            var result = result
+            result.repairedCount = summary.counts[Identifier(result.topics[0]), default: 0]
+            return result
         }
-        for (group, text) in obstacles { outcome.obstacles[results[group].topics[0]] = text }
         outcome.isUnfinished =
-            task.repairSummary?.hasOmissions == true || results.contains(where: \.isAbandoned)
+            summary.hasOmissions
+            || outcome.results.contains { $0.isAbandoned || $0.hasUndecidedKeys }
         return outcome
+    }
+
+    /// Waits until a consumer can read all records that the topics have now. An exactly-once task has committed the
+    /// corrections at this point, but the brokers write the transaction markers after they have confirmed the commit.
+    private func waitForTransactionMarkers(in topics: [String]) throws {
+        let scanner = TopicScanner(session.services, admin: session.scanner.admin)
+        scanner.readsOnlyCommitted = false
+        let written = try scanner.offsetRanges(of: topics)
+        try session.waitForTask("waiting until the corrections are committed") {
+            try session.scanner.offsetRanges(of: topics).allSatisfy { partition, stable in
+                stable.upperBound >= written[partition]?.upperBound ?? .zero
+            }
+        }
     }
 
     /// Gives the task the records that delete a row that is only in the topic.
@@ -102,25 +92,13 @@ struct TopicRepair {
     /// table's copies again. The result is then also correct for a consumer that has discarded the duplicates, or that
     /// applies a delete event to all identical rows.
     private func deleteSurplusRows(
-        _ difference: TableComparison.DifferingKey, template: DeletionTemplate, scan: SourceScan
+        _ difference: TableComparison.DifferingKey, with records: [ProducerRecord]
     ) throws {
         let (inTable, inTopic) = (difference.inTable, difference.inTopic)
         var row = inTable.count > 0 ? try Correction(payload: inTable.payload) : nil
-        guard !scan.groupsWithSkippedRows.contains(difference.group) else {
-            throw Obstacle(cause: "some rows of the table cannot be compared")
-        }
-        // A tombstone without a key deletes nothing.
-        let isKeyless = scan.keylessColumns[difference.group] != nil
-        guard template.records.contains(where: { !isKeyless || !$0.value.value.isNull }) else {
-            throw Obstacle(cause: "the connector's settings or transforms discard delete events")
-        }
-        let last = try Correction(payload: inTopic.payload).records[0]
-        guard let records = try deletion(after: last, template) else {
-            throw Obstacle(cause: "a connector with another topic.prefix has written these rows")
-        }
         try enqueue(Correction(records: records, rowHash: row?.rowHash), times: inTopic.count)
         // Use the partition of the delete events, so that consumers receive the rows after these events.
-        row?.records[0].partition = last.partition
+        row?.records[0].partition = records[0].partition
         try enqueue(row, times: inTable.count)
     }
 
@@ -131,49 +109,37 @@ struct TopicRepair {
         }
     }
 
-    private func deletionTemplate(of table: RoutedTable) throws -> DeletionTemplate {
-        // Read a new sample, so that the delete event's `source` field is newer than that of the key's last record.
-        let sample = try reader.sampleEvent(of: table.name)
-        let (hasEvent, hasTombstone) = task.checks.settings.deletions
-        var tombstone = sample
-        tombstone.value = .null
-        let events =
-            (hasEvent ? [ChangeEventContents.deleteEvent(from: sample)] : [])
-            + (hasTombstone ? [tombstone] : [])
-        let records = try events.compactMap { event -> ConnectRecord? in
-            do throws(RecordFailure) { return try session.pipeline.transform(event) } catch {
-                throw error.error
-            }
-        }
-        return DeletionTemplate(
-            records: records, connectorName: ChangeEventContents.connectorName(of: sample))
-    }
-
-    /// Returns the records that delete the key of `last`, which is the key's latest record. Returns nil if another
-    /// connector has written that record.
-    private func deletion(after last: ProducerRecord, _ template: DeletionTemplate)
+    /// Returns the records that delete a key whose latest record is `last`. Returns nil unless a consumer would read
+    /// these records as the deletion of that key.
+    private func deletion(of key: RowKey, after last: ProducerRecord, scan: SourceScan)
         throws(ConnectError) -> [ProducerRecord]?
     {
-        do throws(RecordFailure) {
-            let decoded = try session.decode(last)
-            let writer = ChangeEventContents.connectorName(of: decoded)
-            guard writer == nil || writer == template.connectorName else { return nil }
-            return try template.records.map { model throws(RecordFailure) in
-                var record = ConnectRecord(
-                    topic: decoded.topic, value: .null, headers: model.headers)
-                if !model.value.value.isNull {
-                    record.value = decoded.value
-                    record.value.value = ChangeEventContents.deleteValue(
-                        after: decoded.value.value, template: model.value.value)
-                }
+        let decoded = try session.decode(last)
+        guard let layout = scan.owner(of: decoded), layout.canConstructDeletions else { return nil }
+        var records: [ProducerRecord] = []
+        for record in layout.deletion(after: decoded) {
+            do throws(ConnectError) {
+                var encoded = try session.encode(
+                    ConnectRecord(topic: record.topic, value: record.value))
                 // Keep the key's bytes and partition, so that compaction removes the earlier records.
-                var encoded = try session.pipeline.encode(record)
                 (encoded.key, encoded.partition) = (last.key, last.partition)
-                return encoded
+                encoded.headers = record.headers.map(RecordHeader.init(encoded:))
+                guard layout.deletes(key, try session.decode(encoded)) else { return nil }
+                records.append(encoded)
+            } catch {
+                guard error.kind == .data else { throw error }
+                return nil
             }
-        } catch {
-            throw error.error
         }
+        return records
+    }
+}
+
+extension RecordHeader {
+    /// Creates a record's header from a header that `VerificationSession.decode` has returned.
+    fileprivate init(encoded header: Header) {
+        let bytes: [UInt8]? = if case .bytes(let bytes) = header.value.value { bytes } else { nil }
+        self.init(key: SharedBytes(utf8: header.key), value: bytes.map { SharedBytes($0) })
     }
 }
 

@@ -20,6 +20,8 @@ final class VerificationRegistry: Sendable {
         let options: VerificationOptions
         let interruption = Interruption()
         var state = State.running(TaskProgress(activity: "connecting", completed: 0))
+        /// The description of each repair that the verification has planned so far.
+        var repairPlans: [String] = []
 
         var isRunning: Bool { if case .running = state { true } else { false } }
     }
@@ -59,7 +61,10 @@ final class VerificationRegistry: Sendable {
 
     /// Returns the state of a connector's latest verification, in the format of the REST API.
     func json(of connector: String) throws(RequestError) -> JSONValue {
-        switch try verification(of: connector).state {
+        let verification = try verification(of: connector)
+        let plans: JSONValue? =
+            verification.options.repairs ? .array(verification.repairPlans.map(JSONValue.string)) : nil
+        switch verification.state {
         case .running(let progress):
             let fields = JSONValue(fields: [
                 "activity": .string(progress.activity), "completed": .integer(progress.completed),
@@ -67,12 +72,14 @@ final class VerificationRegistry: Sendable {
             ])
             return JSONValue(fields: [
                 "name": .string(connector), "state": .string("RUNNING"), "progress": fields,
+                "repairPlans": plans,
             ])
         case .completed(let outcome, let tables, let warnings):
             return JSONValue(fields: [
                 "name": .string(connector), "state": .string("COMPLETED"),
                 "outcome": .string(outcome.rawValue),
                 "tables": .array(tables), "warnings": .array(warnings.map(JSONValue.string)),
+                "repairPlans": plans,
             ])
         case .failed(let cause):
             return JSONValue(fields: [
@@ -138,9 +145,13 @@ final class VerificationRegistry: Sendable {
     }
 
     private func setState(_ state: State, of connector: String) {
+        update(connector) { $0.state = state }
+    }
+
+    private func update(_ connector: String, _ change: (inout Verification) -> Void) {
         verifications.withLock { all in
             if let index = all.firstIndex(where: { $0.connector == connector }) {
-                all[index].state = state
+                change(&all[index])
             }
         }
     }
@@ -153,6 +164,9 @@ final class VerificationRegistry: Sendable {
                 services, options: options, connector: connector
             ) {
                 self.setState(.running($0), of: services.connectorName)
+            }
+            session.onRepairPlan = { plan in
+                self.update(services.connectorName) { $0.repairPlans.append(plan.description) }
             }
             let results = try session.compareTables()
             let outcome = VerificationOutcome(of: results)

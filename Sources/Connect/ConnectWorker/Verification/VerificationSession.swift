@@ -12,6 +12,8 @@ struct VerificationOptions: Equatable {
     /// The names of the tables to compare. An empty list selects all tables.
     var tables: [String] = []
     var repairs = false
+    /// True if the user has consented to a repair that `RepairPlan` classifies as large.
+    var acceptsLargeRepairs = false
     /// The maximum number of rows and records that a background check reads per second. The value is nil for a
     /// verification that a user has started, which has no rate limit.
     var backgroundRate: Int?
@@ -25,6 +27,8 @@ struct VerifiedConnectorState: Sendable {
     let isStarted: Bool
     /// The connector's capture task, if the task is running on this worker.
     let task: VerifiedTask?
+    /// The worker's herder, which has the settings and the topics of the other connectors.
+    let herder: LoopBound<Herder>
     /// Returns the current error of the connector or of its first failed task, or nil if nothing has failed.
     let readFailure: @Sendable () throws -> String?
 }
@@ -47,6 +51,8 @@ final class VerificationSession {
     private(set) var warnings: [String] = []
     private let connector: VerifiedConnectorState
     private let onProgress: (TaskProgress) -> Void
+    /// A function that receives the size of each repair before the repair writes any record.
+    var onRepairPlan: (RepairPlan) -> Void = { _ in }
 
     init(
         _ services: PluginServices, options: VerificationOptions, connector: VerifiedConnectorState,
@@ -110,25 +116,37 @@ final class VerificationSession {
         }
     }
 
-    /// Decodes a record as a consumer would decode it.
-    func decode(_ record: ProducerRecord) throws(RecordFailure) -> ConnectRecord {
-        try decode(
-            ConsumerRecord(
-                partition: TopicPartition(record.topic, 0), offset: .zero, timestamp: .none,
-                timestampType: .createTime, leaderEpoch: .none, key: record.key,
-                value: record.value,
-                headers: record.headers))
-    }
-
     /// Counts a row or a record as skipped after a converter or a transform has rejected it. This method rethrows an
     /// error that is not caused by the data, such as an unavailable schema registry.
-    func countAsSkipped(_ subject: String, in group: Int, after error: ConnectError)
-        throws(ConnectError)
-    {
+    func countAsSkipped(
+        _ subject: String, in group: Int, after error: ConnectError,
+        as makeCause: (String) -> InconclusiveCause = InconclusiveCause.skippedValues
+    ) throws(ConnectError) {
         guard error.kind == .data else { throw error }
-        comparison.countAsSkipped(
-            1, in: group,
-            because: "\(subject) cannot be compared. \(error)".masking(services.secrets))
+        let text = "\(subject) cannot be compared. \(error)".masking(services.secrets)
+        comparison.declare(makeCause(text), in: group, skipping: 1)
+    }
+
+    func announce(_ plan: RepairPlan) {
+        services.log.info("repairPlanned", ["plan": plan.description])
+        onRepairPlan(plan)
+    }
+
+    /// Returns the name of another connector that has the same `topic.prefix` and may have written to a topic.
+    func connectorWithSamePrefix(writingTo topic: String) throws(ConnectError) -> String? {
+        let (name, tracksTopics) = (
+            services.connectorName, services.worker.config[WorkerSetting.tracksTopics]
+        )
+        return try connector.herder.promise(of: [String].self) { herder, done in
+            let prefixes = herder.config.connectors.compactMapValues {
+                $0.settings["topic.prefix"] ?? $0.settings["database.server.name"]
+            }
+            done(
+                prefixes.keys.filter { other in
+                    other != name && prefixes[other] == prefixes[name]
+                        && (!tracksTopics || herder.statuses.topics[other]?.contains(topic) == true)
+                })
+        }.waitForResult("read the herder's state", within: .seconds(10), nil).min()
     }
 
     /// Waits until the connector has caught up. Throws if a task fails or the offsets stop advancing before that.
@@ -190,9 +208,9 @@ final class VerificationSession {
     }
 
     /// Waits until the running task has made `isDone` true. Throws if the task ends or stalls before that.
-    func waitForTask(_ activity: String, until isDone: () -> Bool) throws {
+    func waitForTask(_ activity: String, until isDone: () throws -> Bool) throws {
         let start = services.uptime
-        while !isDone() {
+        while try !isDone() {
             guard task?.end.isRequested == false, services.uptime - start < stallTimeout else {
                 let failure = try connector.readFailure().map { " \($0)" } ?? ""
                 throw ConnectError(
@@ -208,13 +226,14 @@ final class VerificationSession {
     }
 
     func compareTablesWithTopics(
+        onFinding: (RowKey) -> Void = { _ in },
         onDifference: (TableComparison.DifferingKey) throws -> Void = { _ in }
     ) throws -> [TableComparisonResult] {
         try comparison.compare(
             onProgress: {
                 try reportProgress(
                     "comparing ranges of keys", completed: Int64($0), total: Int64($1))
-            }, onDifference: onDifference)
+            }, onFinding: onFinding, onDifference: onDifference)
     }
 
     /// Runs the verification of the session's connector.
@@ -235,20 +254,6 @@ final class VerificationSession {
         return results
     }
 
-    /// Adds a warning for each topic that differs from its table and whose oldest records Kafka has deleted.
-    func warnOfDeletedRecords(
-        in ranges: TopicScanner.OffsetRanges, results: [TableComparisonResult]
-    ) {
-        let topics = Set(results.filter { $0.outcome == .different }.flatMap(\.topics))
-        for (partition, range) in ranges.sorted(by: { $0.key < $1.key })
-        where range.lowerBound > .zero && topics.contains(partition.topic.text) {
-            addWarning(
-                "Kafka has deleted the oldest records of the topic \(partition.topic), so rows that have not changed "
-                    + "since then are only in the table. A topic keeps all rows only with cleanup.policy=compact."
-            )
-        }
-    }
-
     /// Creates a temporary file and unlinks it, so that the file's space is released even if the worker is killed.
     private static func makeTemporaryFile() throws -> any File {
         let directory = HostProcess.environment["TMPDIR"] ?? "/tmp"
@@ -258,5 +263,36 @@ final class VerificationSession {
         let file = try fileSystem.open(path, .create)
         try fileSystem.remove(path)
         return file
+    }
+}
+
+/// The pipeline of a capture connector. A verification compares the bytes of headers, because parsing their values is
+/// expensive.
+extension VerificationSession: EventPipeline {
+    func transform(_ event: ConnectRecord) throws(ConnectError) -> ConnectRecord? {
+        do { return try pipeline.transform(event) } catch { throw error.error }
+    }
+
+    func encode(_ record: ConnectRecord) throws(ConnectError) -> ProducerRecord {
+        do { return try pipeline.encode(record) } catch { throw error.error }
+    }
+
+    /// Decodes a record as a consumer would decode it. The headers of the result have the encoded bytes.
+    func decode(_ record: ProducerRecord) throws(ConnectError) -> ConnectRecord {
+        let consumed = ConsumerRecord(
+            partition: TopicPartition(record.topic, 0), offset: .zero, timestamp: .none,
+            timestampType: .createTime, leaderEpoch: .none, key: record.key, value: record.value,
+            headers: record.headers)
+        do {
+            return try pipeline.decode(consumed, convertsHeaders: false) {
+                [interruption = services.interruption] in interruption.isRequested
+            }
+        } catch {
+            throw error.error
+        }
+    }
+
+    func encodeAndDecode(_ record: ConnectRecord) throws(ConnectError) -> ConnectRecord {
+        try decode(encode(record))
     }
 }

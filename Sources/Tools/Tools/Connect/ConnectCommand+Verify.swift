@@ -14,10 +14,11 @@ extension ConnectCommand {
         let path = ["connectors", name, "verification"]
         let options = JSONValue(fields: [
             "tables": .array(arguments.values("table").map(JSONValue.string)),
-            "repair": .bool(arguments.has("repair")),
+            "repair": .bool(arguments.has("repair")), "acceptLargeRepair": .bool(arguments.has("yes")),
         ])
         var response = try await worker.send("POST", path, body: options)
         var printed: (activity: String?, time: Instant) = (nil, SystemClock.monotonic())
+        var planCount = 0
         while response["state"]?.string == "RUNNING" {
             let (activity, now) = (
                 response["progress"]?["activity"]?.string, SystemClock.monotonic()
@@ -33,6 +34,10 @@ extension ConnectCommand {
                 return ExitCode.interrupted
             }
             response = try await worker.send("GET", path)
+            for plan in (response["repairPlans"]?.array ?? []).dropFirst(planCount) {
+                host.output.error("Planned repair of \(plan.string ?? "")")
+                planCount += 1
+            }
         }
         if let error = response["error"]?.string { throw .failed(error) }
         var lines = VerificationReport(response).lines
@@ -89,7 +94,7 @@ private struct VerificationReport {
         default:
             tables.isEmpty
                 ? "Nothing was compared, because the connector has no table with records."
-                : "No difference was found, but some rows or records could not be compared."
+                : "No difference remains that the comparison can prove, but the comparison was not conclusive."
         }
     }
 

@@ -11,7 +11,7 @@ package struct ConnectCommand: Tool {
     package static let synopsis =
         "(list | status NAME | apply FILE... | dry-run FILE | pause NAME | resume NAME | stop NAME | restart NAME | "
         + "delete NAME | offsets get/alter/reset NAME [FILE] | plugins [CLASS] | replay NAME | "
-        + "verify NAME | convert-slot FILE | check [URL] [PATH...])"
+        + "verify NAME | clear-warnings NAME | convert-slot FILE | check [URL] [PATH...])"
     package static let scripts: [String] = []
     package static let maxPositionals = Int.max
     package static let helpExitCode = ExitCode.success
@@ -48,6 +48,7 @@ package struct ConnectCommand: Tool {
         Flag(
             "repair",
             "With verify: write the events that make the topics equal to the tables."),
+        Flag("yes", "With verify --repair: confirm a repair that changes many rows."),
         Flag(
             "worker-config", .value("file"),
             "With check: the properties of the worker that would run the connectors."),
@@ -58,7 +59,7 @@ package struct ConnectCommand: Tool {
     private static let subcommandsOfFlags = [
         ("task", ["restart"]), ("only-failed", ["restart"]), ("record", ["dry-run"]),
         ("topic", ["dry-run", "replay"]), ("to", ["replay"]), ("table", ["verify"]),
-        ("repair", ["verify"]), ("worker-config", ["check"]),
+        ("repair", ["verify"]), ("yes", ["verify"]), ("worker-config", ["check"]),
         ("bootstrap-server", ["dry-run", "replay"]),
         ("command-config", ["dry-run", "replay"]),
     ]
@@ -113,6 +114,9 @@ package struct ConnectCommand: Tool {
         case ("convert-slot", 1): try await convertSlot(file: operands[0])
         case ("check", _): return try await check(operands)
         case ("verify", 1): return try await verify(operands[0])
+        case ("clear-warnings", 1):
+            try await worker.send("DELETE", ["connectors", operands[0], "warnings"])
+            host.output.line("Requested connector \(operands[0]) to clear its warnings.")
         case ("replay", 1): return try await replay(operands[0])
         default:
             let form = Self.synopsis.dropFirst().dropLast().split(separator: " | ").first {

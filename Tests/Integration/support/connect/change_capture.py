@@ -75,9 +75,10 @@ class ChangeCaptureTestCase(WorkerTestCase):
     """
 
     def configure(self, connection, settings):
-        """Sets `config`. The names in `settings` have underscores instead of dots."""
+        """Sets `config`, with background checks. The names in `settings` have underscores instead of dots."""
         self.config = {
             **connection,
+            "verification.mode": "report",
             "key.converter": "org.apache.kafka.connect.json.JsonConverter",
             "key.converter.schemas.enable": "false",
             "value.converter": "org.apache.kafka.connect.json.JsonConverter",
@@ -180,6 +181,15 @@ class ChangeCaptureTestCase(WorkerTestCase):
     def assert_repairs(self, count, *options):
         result = self.verify("--repair", *options)
         self.assertEqual((result["outcome"], [each["repaired"] for each in result["tables"]]), ("equal", [count]))
+
+    def assert_inconclusive(self, reason, *options):
+        """Checks that a verification of the only table neither finds nor repairs a difference, for the given reason."""
+        (table,) = self.verify(*options)["tables"]
+        self.assertEqual((table["outcome"], table["repaired"]), ("incomplete", 0), table)
+        self.assertIn(reason, table["skipCause"])
+
+    def clear_warnings(self):
+        run("connect", "clear-warnings", self.name, "--url", self.worker.url)
 
     def assert_verify_fails(self, text, *options, name=None):
         done = run(*self.verify_command(*options, name=name), check=False)

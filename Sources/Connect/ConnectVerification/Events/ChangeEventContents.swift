@@ -1,10 +1,10 @@
 package import ConnectAPI
 
-/// The interpretation of the events of a table without a key (decision 0415). The values of all columns identify a row
-/// of such a table, so the events must have Debezium's envelope with the complete old row.
-extension ChangeEventContents {
+/// Functions that read Debezium's envelope, for the events that have no key (decision 0415). The values of all columns
+/// identify a row of a table without a key, so the events must have the envelope with the complete old row.
+package enum ChangeEventContents {
     /// Returns the names of the columns in an event's new row, or nil if the event has no new row.
-    package static func columnNames(of event: ConnectRecord) -> Set<String>? {
+    static func columnNames(of event: ConnectRecord) -> Set<String>? {
         field("after", of: event).namedFields.map { Set($0.map(\.name)) }
     }
 
@@ -12,7 +12,7 @@ extension ChangeEventContents {
     /// change event, or lacks a row that its operation needs.
     ///
     /// - Parameter columns: The table's current columns. Older records may have columns that were dropped later.
-    package static func keylessEffects(of record: ConnectRecord, columns: Set<String>)
+    static func keylessEffects(of record: ConnectRecord, columns: Set<String>)
         -> [RowEffect]?
     {
         guard record.key.value.isNull else { return nil }
@@ -57,6 +57,6 @@ extension ChangeEventContents {
     }
 
     private static func field(_ name: String, of event: ConnectRecord) -> Value {
-        event.value.value.namedFields?.first { $0.name == name }?.value ?? .null
+        event.value.value[field: name] ?? .null
     }
 }

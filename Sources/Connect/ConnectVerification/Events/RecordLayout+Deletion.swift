@@ -1,0 +1,58 @@
+package import ConnectAPI
+
+/// The construction of the records with which a repair removes a key from a topic.
+///
+/// The row no longer exists, and a record cannot be converted back into a row. A repair therefore takes the key's last
+/// record, and applies the differences between a sample write and the sample deletion of the same row.
+extension RecordLayout {
+    /// True if `deletion(after:)` produces the same records for a sample row as the connector's pipeline does. The
+    /// result is false if the records would contain values of the sample row, for example in a header.
+    package var canConstructDeletions: Bool {
+        let expected = samples.withOtherRow
+        return deletion(after: expected.create).elementsEqual(expected.deletion) {
+            ValueDigest($0.value.value) == ValueDigest($1.value.value) && $0.headers == $1.headers
+        }
+    }
+
+    /// Returns the decoded records that delete the row that `last` has written.
+    package func deletion(after last: ConnectRecord) -> [ConnectRecord] {
+        let write = samples.withOtherMetadata.create.value.value
+        let rows = (
+            sample: ValueDigest(write[path: rowPath] ?? .null),
+            deleted: last.value.value[path: rowPath] ?? .null
+        )
+        return samples.original.deletion.map { sample in
+            var record = last
+            record.headers = sample.headers
+            guard !sample.value.value.isNull else { return record.tombstone }
+            record.value.value = Self.applying(
+                (write, sample.value.value), to: last.value.value, rows: rows)
+            return record
+        }
+    }
+
+    /// Changes the fields of `target` that differ between two sample values. This method adds no field and changes no
+    /// field's type, because `target` may have an older schema.
+    private static func applying(
+        _ change: (write: Value, delete: Value), to target: Value,
+        rows: (sample: ValueDigest, deleted: Value)
+    ) -> Value {
+        var changes: [String: Value] = [:]
+        for (name, old) in target.namedFields ?? [] {
+            guard let written = change.write[field: name], let new = change.delete[field: name],
+                ValueDigest(new) != ValueDigest(written)
+            else { continue }
+            if ValueDigest(new) == rows.sample {
+                // The field receives the old row, as the field `before` of an envelope does.
+                changes[name] = rows.deleted
+            } else if new.namedFields != nil {
+                changes[name] = applying((written, new), to: old, rows: rows)
+            } else if let schema = target.struct?.schema.field(name)?.schema {
+                if new.isNull ? schema.isOptional : new.kind == schema.kind { changes[name] = new }
+            } else {
+                changes[name] = new
+            }
+        }
+        return target.replacingFields(changes)
+    }
+}

@@ -1,0 +1,203 @@
+package import ConnectAPI
+
+/// The rules by which a verification reads the records of one captured table: where a record has its row, which fields
+/// hold metadata, and how a record marks a deletion (decision 0499).
+///
+/// Transforms can rename, move and drop any field. The layout is therefore derived from sample changes that have passed
+/// through the connector's transforms and converters. A layout exists only if it reads each sample as the change that
+/// the sample represents.
+package struct RecordLayout {
+    /// A field of the row, and the value that the field has in the record of a delete event.
+    private struct DeletionMarker {
+        let name: String
+        let value: Value
+    }
+
+    /// The table's columns if the records have no key, so that the values of all columns identify a row (decision 0415).
+    private let keylessColumns: Set<String>?
+    private let origin: RecordOrigin
+    let samples: SampleRecords
+    /// The names of the nested fields that lead from a record's value to the row, such as `after`.
+    let rowPath: [String]
+    private var metadataFields: Set<String> = []
+    /// The markers that all records of delete events have. The list is empty if the row of such a record is null.
+    private var deletionMarkers: [DeletionMarker] = []
+
+    package var isKeyless: Bool { keylessColumns != nil }
+
+    /// True if a consumer receives no record that deletes a row. A tombstone without a key deletes nothing.
+    package var discardsDeletes: Bool {
+        isKeyless ? samples.original.delete == nil : samples.original.deletion.isEmpty
+    }
+
+    /// Derives the layout of a table's records. Throws a data error if the records cannot be read reliably.
+    ///
+    /// - Parameter event: A snapshot event of the table.
+    package init(event: ConnectRecord, writesTombstones: Bool, pipeline: some EventPipeline)
+        throws(ConnectError)
+    {
+        samples = try SampleRecords(
+            event: event, writesTombstones: writesTombstones, pipeline: pipeline)
+        origin = RecordOrigin(samples)
+        rowPath = Self.findRowPath(in: samples)
+        guard samples.snapshot.key.value.isNull else {
+            keylessColumns = nil
+            try findMetadataFields()
+            findDeletionMarkers()
+            try checkSamples()
+            return
+        }
+        guard event.key.value.isNull else {
+            throw ConnectError(.data, "The transforms remove the key from the events.")
+        }
+        keylessColumns = ChangeEventContents.columnNames(of: samples.snapshot) ?? []
+        do { try checkSamples() } catch {
+            throw ConnectError(
+                .data, "The events have no key, and their records lack the complete old row.",
+                remedy: "Add a primary key, or set message.key.columns.")
+        }
+    }
+
+    /// Returns the effects of a decoded record on the table's rows, or nil if the record does not have this layout.
+    package func effects(of record: ConnectRecord, isPlaceholder: (Value) -> Bool = { _ in false })
+        -> [RowEffect]?
+    {
+        if let keylessColumns {
+            return ChangeEventContents.keylessEffects(of: record, columns: keylessColumns)
+        }
+        guard let row = record.value.value[path: rowPath] else { return nil }
+        guard !record.key.value.isNull else {
+            return row.isNull && ChangeEventContents.isTruncateEvent(record) ? [.truncate] : nil
+        }
+        let key = RowKey(record.key.value)
+        guard let isDeleted = row.isNull ? true : hasDeletionMarkers(row) else { return nil }
+        if isDeleted { return [.delete(key)] }
+        let columns = Self.fields(of: row).filter { !metadataFields.contains($0.name) }.map {
+            ($0.name, isPlaceholder($0.value) ? .unavailable : ValueDigest($0.value))
+        }
+        return [.write(DigestedRow(key: key, columns: columns))]
+    }
+
+    /// Returns true if a record shows that the connector has written the record for this table.
+    ///
+    /// - Parameter isOnlyTable: True if the connector cannot write the events of another table to the topic, so that
+    ///   the record needs to name only the connector.
+    package func isOwner(of record: ConnectRecord, isOnlyTable: Bool) -> Bool {
+        origin.partsNamed(by: record).map { $0.connector && ($0.table || isOnlyTable) } ?? false
+    }
+
+    /// Returns true if the table has no key, and a record has a column that the table lacked at the time of the sample.
+    package func hasUnknownColumn(_ record: ConnectRecord) -> Bool {
+        guard let keylessColumns else { return false }
+        return ChangeEventContents.columnNames(of: record)?.isSubset(of: keylessColumns) == false
+    }
+
+    /// Returns whether a row has all deletion markers, or nil if the row lacks the field of a marker.
+    private func hasDeletionMarkers(_ row: Value) -> Bool? {
+        for marker in deletionMarkers {
+            guard let value = row[field: marker.name] ?? (marker.value.isNull ? .null : nil) else {
+                return nil
+            }
+            if ValueDigest(value) != ValueDigest(marker.value) { return false }
+        }
+        return !deletionMarkers.isEmpty
+    }
+
+    // MARK: Deriving the layout
+
+    private static func fields(of row: Value) -> [(name: String, value: Value)] {
+        row.namedFields ?? [("value", row)]
+    }
+
+    /// Follows the nested structs that a delete event changes. If the record of a delete event has no value, this
+    /// method follows the structs that change with the row.
+    private static func findRowPath(in samples: SampleRecords) -> [String] {
+        var write = samples.original.create.value.value
+        var other = samples.original.delete?.value.value ?? .null
+        if other.isNull { other = samples.withOtherRow.create.value.value }
+        var path: [String] = []
+        while !other.isNull {
+            let changed = (write.namedFields ?? []).filter { name, value in
+                value.namedFields != nil
+                    && ValueDigest(value) != ValueDigest(other[field: name] ?? .null)
+            }
+            guard let next = changed.first else { break }
+            path.append(next.name)
+            (write, other) = (next.value, other[field: next.name] ?? .null)
+        }
+        return path
+    }
+
+    private func digest(ofField name: String, in record: ConnectRecord) -> ValueDigest {
+        let row = record.value.value[path: rowPath] ?? .null
+        return ValueDigest(Self.fields(of: row).first { $0.name == name }?.value ?? .null)
+    }
+
+    /// Finds the fields that differ between the records that write the same row.
+    private mutating func findMetadataFields() throws(ConnectError) {
+        let create = samples.original.create
+        let names = Self.fields(of: create.value.value[path: rowPath] ?? .null).map(\.name)
+        func differs(_ name: String, in record: ConnectRecord) -> Bool {
+            digest(ofField: name, in: record) != digest(ofField: name, in: create)
+        }
+        let metadata = names.filter { name in samples.writes.contains { differs(name, in: $0) } }
+        guard metadata.count < names.count,
+            !metadata.contains(where: { differs($0, in: samples.withOtherRow.create) })
+        else {
+            throw ConnectError(
+                .data, "The records do not separate the row from the metadata of the event.",
+                remedy:
+                    "Use a value converter that keeps the fields of a record, such as JsonConverter."
+            )
+        }
+        metadataFields = Set(metadata)
+    }
+
+    /// Finds the fields that have the same value in the records of all delete events, and other values in all writes.
+    private mutating func findDeletionMarkers() {
+        guard let delete = samples.original.delete else { return }
+        let deletes = [samples.withOtherMetadata.delete, samples.withOtherRow.delete]
+        let writes = samples.writes + [samples.withOtherRow.create]
+        let markers = (delete.value.value[path: rowPath]?.namedFields ?? []).filter { name, value in
+            deletes.allSatisfy { $0.map { digest(ofField: name, in: $0) } == ValueDigest(value) }
+                && !writes.contains { digest(ofField: name, in: $0) == ValueDigest(value) }
+        }
+        // Prefer a copy of the event's operation, because the other candidates may be columns that DDL can change.
+        let operations = markers.filter { metadataFields.contains($0.name) }
+        deletionMarkers = (operations.isEmpty ? markers : operations).map(DeletionMarker.init)
+    }
+
+    /// Throws unless each sample record is read as the change that the sample represents.
+    private func checkSamples() throws(ConnectError) {
+        let key = writtenKey(of: samples.snapshot)
+        // An update of a row without a key removes a copy of the old row, and adds a copy of the new row.
+        guard key != nil, samples.writes.allSatisfy({ writtenKey(of: $0) == key }),
+            effects(of: samples.update)?.map(\.key) == (isKeyless ? [key, key] : [key]),
+            writtenKey(of: samples.withOtherRow.create) != nil
+        else {
+            throw ConnectError(
+                .data, "The records of the inserts and updates of a row do not write the same key.")
+        }
+        for changes in [samples.original, samples.withOtherMetadata, samples.withOtherRow] {
+            guard changes.deletion.count == samples.original.deletion.count,
+                let key = writtenKey(of: changes.create),
+                changes.deletion.allSatisfy({ deletes(key, $0) })
+            else {
+                throw ConnectError(
+                    .data,
+                    "The record of a delete event lacks the row's key, or looks like the record of an existing row."
+                )
+            }
+        }
+    }
+
+    private func writtenKey(of record: ConnectRecord) -> RowKey? {
+        if case .write(let row)? = effects(of: record)?.last { row.key } else { nil }
+    }
+
+    /// Returns true if a record has no other effect than to delete the row with the given key.
+    package func deletes(_ key: RowKey, _ record: ConnectRecord) -> Bool {
+        effects(of: record)?.allSatisfy { if case .delete(key) = $0 { true } else { false } }
+            ?? false
+    }
+}

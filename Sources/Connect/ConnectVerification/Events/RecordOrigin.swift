@@ -1,0 +1,59 @@
+internal import ConnectAPI
+
+/// The fields and headers in which the records of one table name their connector, their database and their table. A
+/// verification uses these values to distinguish the table's records from other records in the same topic.
+struct RecordOrigin {
+    enum Part { case connector, database, table }
+
+    private enum Location {
+        case header(String)
+        case field(path: [String])
+
+        func value(in record: ConnectRecord) -> Value {
+            switch self {
+            case .header(let name): record.headers.last { $0.key == name }?.value.value ?? .null
+            case .field(let path): record.value.value[path: path] ?? .null
+            }
+        }
+    }
+
+    private var names: [(part: Part, location: Location, value: Value)] = []
+
+    /// Finds the values that change with the origin of a sample, but neither with its row nor with its metadata.
+    init(_ samples: SampleRecords) {
+        let (create, others) = (samples.original.create, [samples.withOtherRow.create])
+        let locations =
+            create.headers.map { Location.header($0.key) }
+            + Self.scalarPaths(in: create.value.value).map(Location.field)
+        for location in locations {
+            let value = location.value(in: create)
+            guard (samples.writes + others).allSatisfy({ location.value(in: $0) == value }) else {
+                continue
+            }
+            for (part, record) in samples.otherOrigins where location.value(in: record) != value {
+                names.append((part, location, value))
+            }
+        }
+    }
+
+    /// Returns the parts of the origin that a record names, or nil if the record names another origin.
+    func partsNamed(by record: ConnectRecord) -> (connector: Bool, table: Bool)? {
+        var parts = (connector: false, table: false)
+        for (part, location, expected) in names {
+            let value = location.value(in: record)
+            if value.isNull { continue }
+            guard value == expected else { return nil }
+            switch part {
+            case .connector: parts.connector = true
+            case .table: parts.table = true
+            case .database: break
+            }
+        }
+        return parts
+    }
+
+    private static func scalarPaths(in value: Value) -> [[String]] {
+        guard let fields = value.namedFields else { return [[]] }
+        return fields.flatMap { field in scalarPaths(in: field.value).map { [field.name] + $0 } }
+    }
+}

@@ -1,0 +1,82 @@
+package import ConnectAPI
+
+/// The transforms and the converters of a connector.
+package protocol EventPipeline {
+    /// Returns an event after the transforms, or nil if a transform drops the event.
+    func transform(_ event: ConnectRecord) throws(ConnectError) -> ConnectRecord?
+
+    /// Encodes a record, and decodes the result as a consumer does. The headers of the result have the encoded bytes.
+    func encodeAndDecode(_ record: ConnectRecord) throws(ConnectError) -> ConnectRecord
+}
+
+/// The records that a consumer receives for sample changes of one table (decision 0499).
+struct SampleRecords {
+    /// The records of the changes of one row.
+    struct Changes {
+        let create: ConnectRecord
+        /// The record of the delete event, or nil if the transforms drop the event.
+        let delete: ConnectRecord?
+        /// The record of the tombstone, or nil if the connector writes no tombstone or the transforms drop it.
+        let tombstone: ConnectRecord?
+
+        var deletion: [ConnectRecord] { [delete, tombstone].compactMap { $0 } }
+    }
+
+    let snapshot: ConnectRecord
+    let update: ConnectRecord
+    let original: Changes
+    /// The changes of the same row at another time and log position.
+    let withOtherMetadata: Changes
+    let withOtherRow: Changes
+    /// The create event of the original row from other origins. An origin is omitted if its record has another topic.
+    let otherOrigins: [(part: RecordOrigin.Part, record: ConnectRecord)]
+
+    /// The records that write the original row.
+    var writes: [ConnectRecord] { [snapshot, original.create, withOtherMetadata.create, update] }
+
+    /// Passes the samples through a pipeline. Throws a data error if the records cannot be a copy of the table.
+    ///
+    /// - Parameter event: A snapshot event of the table.
+    init(event: ConnectRecord, writesTombstones: Bool, pipeline: some EventPipeline)
+        throws(ConnectError)
+    {
+        func transformWrite(_ event: ConnectRecord) throws(ConnectError) -> ConnectRecord {
+            guard let record = try pipeline.transform(event) else {
+                throw ConnectError(
+                    .data, "The transforms drop some inserts, updates or snapshot events.")
+            }
+            return record
+        }
+        let (read, updated) = (try transformWrite(event), try transformWrite(event.updateEvent))
+        // Check the topic before the conversion, which could register a schema for a topic that does not exist.
+        func convert(_ record: ConnectRecord) throws(ConnectError) -> ConnectRecord {
+            guard record.topic == read.topic else {
+                throw ConnectError(
+                    .data, "The transforms select the topic by the contents of an event.")
+            }
+            return try pipeline.encodeAndDecode(record)
+        }
+        func changes(of event: ConnectRecord) throws(ConnectError) -> Changes {
+            try Changes(
+                create: convert(transformWrite(event.createEvent)),
+                delete: pipeline.transform(event.deleteEvent).map(convert),
+                tombstone: writesTombstones ? pipeline.transform(event.tombstone).map(convert) : nil
+            )
+        }
+        withOtherRow = try changes(of: event.withOtherRow)
+        withOtherMetadata = try changes(of: event.withOtherMetadata)
+        original = try changes(of: event)
+        (snapshot, update) = try (convert(read), convert(updated))
+        let origins: [(RecordOrigin.Part, ConnectRecord)] = [
+            (.connector, event.fromOtherConnector), (.database, event.fromOtherDatabase),
+            (.table, event.fromOtherTable),
+        ]
+        var otherOrigins: [(part: RecordOrigin.Part, record: ConnectRecord)] = []
+        for (part, other) in origins {
+            guard let record = try pipeline.transform(other.createEvent), record.topic == read.topic
+            else { continue }
+            otherOrigins.append((part, try convert(record)))
+        }
+        self.otherOrigins = otherOrigins
+    }
+}
