@@ -62,8 +62,12 @@ final class MySQLTableReader: CapturedTableReader {
     var writesTombstones: Bool { settings[CaptureKeys.writesTombstones] }
 
     func omission(in name: String) throws(ConnectError) -> InconclusiveCause? {
-        let filter = [MySQLKeys.sourcesIncluded, MySQLKeys.sourcesExcluded].first { !settings[$0].isEmpty }
-        if let filter, settings[MySQLKeys.filtersRowsBySource] { return .omittedChanges(by: filter.name) }
+        let filter = [MySQLKeys.sourcesIncluded, MySQLKeys.sourcesExcluded].first {
+            !settings[$0].isEmpty
+        }
+        if let filter, settings[MySQLKeys.filtersRowsBySource] {
+            return .omittedChanges(by: filter.name)
+        }
         let mode = settings[MySQLKeys.snapshotMode]
         return try runCancellable {
             try settings.common.omission(

@@ -19,7 +19,9 @@ private struct Chain: EventPipeline {
         func parse(_ text: String) -> (name: String, settings: [String: String]) {
             let words = text.split(separator: " ")
             let pairs = words.dropFirst().map { $0.split(separator: "=").map(String.init) }
-            return (String(words[0]), Dictionary(uniqueKeysWithValues: pairs.map { ($0[0], $0[1]) }))
+            return (
+                String(words[0]), Dictionary(uniqueKeysWithValues: pairs.map { ($0[0], $0[1]) })
+            )
         }
         self.transforms = try transforms.map(parse).map {
             try Self.registry.makeTransformation($0.name, properties: $0.settings)
@@ -77,7 +79,8 @@ private func event(
     let source = Struct(
         sourceSchema,
         values: [
-            .string("1"), .string("postgresql"), .string(prefix), time, .string("db"), .string(table),
+            .string("1"), .string("postgresql"), .string(prefix), time, .string("db"),
+            .string(table),
         ])
     let envelope = Struct(
         EventSchemas.envelope(name: "items.Envelope", row: rowSchema, source: sourceSchema),
@@ -140,30 +143,40 @@ struct RecordLayoutTests {
             "after": event("r", id: 1).value.value[field: "after"] ?? .null
         ])
         let layout = try RecordLayout(event: sample, writesTombstones: true, pipeline: chain)
-        let last = try #require(try chain.record(of: event("u", id: 7, note: "old").withOtherMetadata))
+        let last = try #require(
+            try chain.record(of: event("u", id: 7, note: "old").withOtherMetadata))
         let expected = try #require(try chain.record(of: event("d", id: 7, note: "old")))
         #expect(layout.canConstructDeletions)
         #expect(layout.deletion(after: last).first?.value.value == expected.value.value)
     }
 
-    @Test(arguments: [["Flatten$Value"], [rewrite, "HeaderFrom$Value fields=note headers=note operation=copy"]])
+    @Test(arguments: [
+        ["Flatten$Value"], [rewrite, "HeaderFrom$Value fields=note headers=note operation=copy"],
+    ])
     func `a repair constructs no deletion that would contain the values of the sample row`(
         transforms: [String]
     ) throws {
         #expect(try !Chain(transforms).layout().canConstructDeletions)
     }
 
-    @Test func `no layout exists if the records cannot be read back as the changes that they represent`()
+    @Test
+    func `no layout exists if the records cannot be read back as the changes that they represent`()
         throws
     {
         let outbox =
             "EventRouter table.field.event.key=id table.field.event.payload=note route.by.field=kind"
         let cases: [(Chain, reason: String)] = try [
-            (Chain([rewrite, "ReplaceField$Value exclude=__deleted"]), "looks like the record of an"),
+            (
+                Chain([rewrite, "ReplaceField$Value exclude=__deleted"]),
+                "looks like the record of an"
+            ),
             (Chain([rewrite], converter: "StringConverter"), "looks like the record of an"),
             (Chain([], converter: "StringConverter"), "do not separate the row"),
             (Chain([flatten + " route.by.field=kind"]), "select the topic"),
-            (Chain([rewrite + " add.fields=ts_ms", "ValueToKey fields=id,__ts_ms"]), "the same key"),
+            (
+                Chain([rewrite + " add.fields=ts_ms", "ValueToKey fields=id,__ts_ms"]),
+                "the same key"
+            ),
             (Chain([outbox]), "drop some inserts, updates"),
         ]
         for (chain, reason) in cases {
@@ -172,14 +185,17 @@ struct RecordLayoutTests {
         }
     }
 
-    @Test func `a layout reports whether the transforms discard all records of a deletion`() throws {
+    @Test func `a layout reports whether the transforms discard all records of a deletion`() throws
+    {
         let discards = try [flatten, flatten + " delete.tombstone.handling.mode=drop"].map {
             try Chain([$0]).layout().discardsDeletes
         }
         #expect(discards == [false, true])
     }
 
-    @Test func `a record belongs to a table only if the record names the connector and the table`() throws {
+    @Test func `a record belongs to a table only if the record names the connector and the table`()
+        throws
+    {
         let dropHeaders = "DropHeaders headers=__debezium.context.connectorLogicalName"
         // The results are for the table's own record, another connector's record, and another table's record.
         let cases: [(transforms: [String], isOnlyTable: Bool, expected: [Bool])] = [
@@ -189,17 +205,25 @@ struct RecordLayoutTests {
             ([flatten], true, [true, false, true]), ([flatten], false, [false, false, false]),
             ([flatten, dropHeaders], true, [false, false, false]),
         ]
-        let events = [event("c", id: 7), event("c", id: 7, prefix: "west"), event("c", id: 7, table: "old")]
+        let events = [
+            event("c", id: 7), event("c", id: 7, prefix: "west"), event("c", id: 7, table: "old"),
+        ]
         for (transforms, isOnlyTable, expected) in cases {
             let chain = try Chain(transforms)
             let layout = try chain.layout()
             let records = try events.compactMap(chain.record)
-            #expect(records.map { layout.isOwner(of: $0, isOnlyTable: isOnlyTable) } == expected, "\(transforms)")
+            #expect(
+                records.map { layout.isOwner(of: $0, isOnlyTable: isOnlyTable) } == expected,
+                "\(transforms)")
         }
     }
 
-    @Test func `a layout does not read a record that lacks the deletion marker or the envelope`() throws {
+    @Test func `a layout does not read a record that lacks the deletion marker or the envelope`()
+        throws
+    {
         let old = try #require(try Chain([flatten]).record(of: event("c", id: 7)))
-        for transforms in [[rewrite], []] { #expect(try Chain(transforms).layout().effects(of: old) == nil) }
+        for transforms in [[rewrite], []] {
+            #expect(try Chain(transforms).layout().effects(of: old) == nil)
+        }
     }
 }

@@ -104,7 +104,8 @@ struct TableCheckLedgerTests {
         #expect(due.count + storedCount == 1_000)
     }
 
-    @Test func `a warning about lost events survives equal results and restarts until it is accepted`()
+    @Test
+    func `a warning about lost events survives equal results and restarts until it is accepted`()
         throws
     {
         var ledger = verifiedLedger()
@@ -132,7 +133,8 @@ struct TableCheckLedgerTests {
         }
         #expect(
             summaries == [
-                "a CHECKING", "a DIFFERS!", "a CHECKING!", "a UNVERIFIED!", "a CHECKING!", "a VERIFIED",
+                "a CHECKING", "a DIFFERS!", "a CHECKING!", "a UNVERIFIED!", "a CHECKING!",
+                "a VERIFIED",
             ])
     }
 
@@ -172,7 +174,8 @@ struct TableCheckLedgerTests {
         #expect([before, summary(ledger)] == ["b CHECKING, a VERIFIED", "a VERIFIED, b VERIFIED"])
     }
 
-    @Test func `a comparison does not hide that the topic was recreated before the comparison began`() {
+    @Test
+    func `a comparison does not hide that the topic was recreated before the comparison began`() {
         var ledger = verifiedLedger(["a"])
         for id in ["1", "2"] {
             ledger.recordTopic("a", state: .init(id: id, logStartOffsets: [0]), of: "a")

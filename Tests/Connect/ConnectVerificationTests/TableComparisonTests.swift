@@ -88,8 +88,8 @@ struct TableComparisonTests {
         }
     }
 
-    /// Compares a table with its topic. The key 0 is equal. With `hasFindings`, the key 1 is only in the table, the key 2
-    /// is only in the topic, and the key 3 has another value.
+    /// Compares a table with its topic. The key 0 is equal. With `hasFindings`, the key 1 is only in the table, the
+    /// key 2 is only in the topic, and the key 3 has another value.
     private func compare(
         despite cause: InconclusiveCause?, hasFindings: Bool = true, mayBeForeign: Bool = false
     ) throws -> (result: TableComparisonResult, repairedKeys: [String]) {
@@ -98,9 +98,12 @@ struct TableComparisonTests {
         }
         let group = try comparison.addToGroup(table: "items", topic: "shop.items")
         if let cause { comparison.declare(cause, in: group) }
-        for id: Int64 in hasFindings ? [0, 1, 3] : [0] { try comparison.add(row(id, id), to: group) }
+        for id: Int64 in hasFindings ? [0, 1, 3] : [0] {
+            try comparison.add(row(id, id), to: group)
+        }
         for id: Int64 in hasFindings ? [0, 2, 3] : [0] {
-            var origin = TopicRecordOrigin(partition: 0, offset: id, timestamp: 0, isInWindow: false)
+            var origin = TopicRecordOrigin(
+                partition: 0, offset: id, timestamp: 0, isInWindow: false)
             origin.mayBeForeign = mayBeForeign
             try comparison.add(.write(row(id, 0)), from: origin, to: group)
         }
@@ -110,12 +113,15 @@ struct TableComparisonTests {
         return (results[0], keys.sorted())
     }
 
-    @Test func `a finding that an inconclusive cause explains is neither counted nor repaired`() throws {
+    @Test func `a finding that an inconclusive cause explains is neither counted nor repaired`()
+        throws
+    {
         let cases: [(InconclusiveCause?, repairedKeys: [String])] = [
             (nil, ["1", "2", "3"]), (.skippedValues(""), ["1", "2", "3"]),
             (.expiredRecords, ["2", "3"]), (.omittedRows(by: ""), ["2", "3"]),
             (.discardedDeletes, ["1", "3"]), (.skippedRow(""), ["1", "3"]),
-            (.skippedRecord(""), []), (.omittedChanges(by: ""), []), (.sharedPrefix(connector: ""), []),
+            (.skippedRecord(""), []), (.omittedChanges(by: ""), []),
+            (.sharedPrefix(connector: ""), []),
         ]
         for (cause, expected) in cases {
             let (result, keys) = try compare(despite: cause)
@@ -124,19 +130,26 @@ struct TableComparisonTests {
         }
     }
 
-    @Test func `a key whose latest record may belong to another source is not a difference`() throws {
+    @Test func `a key whose latest record may belong to another source is not a difference`() throws
+    {
         let (result, keys) = try compare(despite: nil, mayBeForeign: true)
         #expect(keys == ["1"] && result.skipCause == InconclusiveCause.foreignRecord.reason)
     }
 
-    @Test func `a comparison without findings is conclusive after omitted rows but not after retention`() throws {
+    @Test
+    func `a comparison without findings is conclusive after omitted rows but not after retention`()
+        throws
+    {
         let outcomes = try [InconclusiveCause.omittedRows(by: ""), .expiredRecords].map {
             try compare(despite: $0, hasFindings: false).result.outcome
         }
         #expect(outcomes == [.equal, .incomplete])
     }
 
-    @Test func `a repair is large if it corrects more than 1,000 rows and more than 1 percent of the table`() {
+    @Test
+    func
+        `a repair is large if it corrects more than 1,000 rows and more than 1 percent of the table`()
+    {
         let cases: [(differing: Int64, rows: Int64, isLarge: Bool?)] = [
             (0, 10, nil), (1_000, 0, false), (1_001, 0, true), (10_000, 1_000_000, false),
             (10_001, 1_000_000, true),

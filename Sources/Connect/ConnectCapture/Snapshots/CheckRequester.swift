@@ -58,7 +58,8 @@ package final class CheckRequester {
     /// - Parameter tables: The captured tables. The fingerprint of a table is a text that changes whenever the table's
     ///   rows may have changed without change events.
     /// - Parameter existing: All tables of the database.
-    package func update(to tables: [(name: TableName, fingerprint: String)], existing: [TableName]) {
+    package func update(to tables: [(name: TableName, fingerprint: String)], existing: [TableName])
+    {
         var (fingerprints, topics) = ([String: String](), [String: String]())
         for (name, fingerprint) in tables where name.description != settings.signalTable {
             fingerprints[name.description] = fingerprint

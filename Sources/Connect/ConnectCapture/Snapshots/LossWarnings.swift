@@ -55,7 +55,8 @@ package struct LossWarnings: Equatable {
         warnings.set(
             Self.explanationKind,
             "Some warnings are about changes from before the task's start. After you have repaired "
-                + "the topics, run martlet connect clear-warnings, or send the signal \(Self.clearSignal).")
+                + "the topics, run martlet connect clear-warnings, or send the signal \(Self.clearSignal)."
+        )
     }
 
     /// Removes the task's data loss warnings if `signal`, a row of the signal table, has the type `clear-warnings`.

@@ -55,7 +55,8 @@ extension TableCheckLedger {
         let hasLostEvents = entry.suspicion?.hasLostEvents == true
         switch entry.outcome {
         case .equal where entry.request == nil && hasLostEvents:
-            detail = "The table equals its topic, but consumers may have missed some of its changes."
+            detail =
+                "The table equals its topic, but consumers may have missed some of its changes."
         case .equal where entry.request == nil: state = .verified
         case .equal, nil: detail = "The table needs a check, and verification.mode is off."
         case .differs(let rows, let repairObstacle):

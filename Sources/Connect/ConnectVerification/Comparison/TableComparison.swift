@@ -155,7 +155,8 @@ package final class TableComparison {
                 do {
                     let keys = try replayKeys(inRange: range) {
                         divisor == 1
-                            || $0.hashValue.magnitude / UInt(store.rangeCount) % divisor == remainder
+                            || $0.hashValue.magnitude / UInt(store.rangeCount) % divisor
+                                == remainder
                     }
                     for (key, state) in keys where canFindDifferences(in: key.group) {
                         guard let finding = addFinding(of: state, key: key, to: &results[key.group])

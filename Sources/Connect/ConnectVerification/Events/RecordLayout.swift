@@ -13,7 +13,7 @@ package struct RecordLayout {
         let value: Value
     }
 
-    /// The table's columns if the records have no key, so that the values of all columns identify a row (decision 0415).
+    /// The columns whose values identify a row if the records have no key (decision 0415).
     private let keylessColumns: Set<String>?
     private let origin: RecordOrigin
     let samples: SampleRecords

@@ -12,7 +12,8 @@ extension RESTAPI {
         let name = call.name
         let isStarted = config.targetState(of: name) == .started
         let connector = VerifiedConnectorState(
-            isStarted: isStarted, task: isStarted ? worker.verifiedTasks[name] : nil, herder: herder,
+            isStarted: isStarted, task: isStarted ? worker.verifiedTasks[name] : nil,
+            herder: herder,
             readFailure: { [self] in try failure(ofConnector: name) })
         try verifications.start(
             worker.makeConnectorSetup(config.requireConnector(call.name).settings),
@@ -54,10 +55,12 @@ extension RESTAPI {
 
     /// Makes a capture task clear its warnings about lost changes, as the signal `clear-warnings` does.
     func clearWarnings(_ call: Call) throws -> HTTPResponse {
-        let isStarted = try verifierSnapshot(for: call.name).config.targetState(of: call.name) == .started
+        let isStarted =
+            try verifierSnapshot(for: call.name).config.targetState(of: call.name) == .started
         guard isStarted, let task = worker.verifiedTasks[call.name] else {
             throw RequestError(
-                400, "Only the running task of a change data capture connector can clear its warnings.")
+                400,
+                "Only the running task of a change data capture connector can clear its warnings.")
         }
         task.checks.withState { $0.isClearingRequested = true }
         return HTTPResponse(status: 202)

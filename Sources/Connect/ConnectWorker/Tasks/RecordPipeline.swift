@@ -203,7 +203,8 @@ final class RecordPipeline {
         isCancelled: @escaping @Sendable () -> Bool
     ) throws(RecordFailure) -> ConnectRecord {
         let result = SchemaCancellation.withCheck(isCancelled) {
-            Result { () throws(RecordFailure) in try convert(consumed, withHeaders: convertsHeaders) }
+            Result { () throws(RecordFailure) in try convert(consumed, withHeaders: convertsHeaders)
+            }
         }
         if case .failure(let failure) = result, isCancelled() {
             throw RecordFailure(
@@ -212,7 +213,9 @@ final class RecordPipeline {
         return try result.get()
     }
 
-    private func convert(_ consumed: ConsumerRecord, withHeaders convertsHeaders: Bool) throws(RecordFailure) -> ConnectRecord {
+    private func convert(_ consumed: ConsumerRecord, withHeaders convertsHeaders: Bool)
+        throws(RecordFailure) -> ConnectRecord
+    {
         let topic = consumed.partition.topic.text
         var record = ConnectRecord(
             topic: topic, partition: consumed.partition.partition, value: .null,

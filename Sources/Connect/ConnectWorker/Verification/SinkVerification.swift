@@ -49,7 +49,8 @@ final class SinkVerification {
         if let cause = rejected.firstCause {
             if groups.isEmpty { session.addWarning(cause) }
             for group in groups.values {
-                session.comparison.declare(.skippedValues(cause), in: group, skipping: rejected.count)
+                session.comparison.declare(
+                    .skippedValues(cause), in: group, skipping: rejected.count)
             }
         }
         if session.options.tables.isEmpty { try reportEmptyTopics(among: topics, ranges: ranges) }

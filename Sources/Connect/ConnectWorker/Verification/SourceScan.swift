@@ -190,10 +190,12 @@ final class SourceScan {
                 remedy: "Repeat the verification.")
         }
         guard
-            case .write(let row)? = layout.effects(of: decoded, isPlaceholder: reader.isPlaceholder)?
+            case .write(let row)? = layout.effects(
+                of: decoded, isPlaceholder: reader.isPlaceholder)?
                 .last
         else {
-            throw ConnectError(.data, "The record for this row has no key, or looks like a deletion.")
+            throw ConnectError(
+                .data, "The record for this row has no key, or looks like a deletion.")
         }
         return repairedKeys?.mayContain(row.key) == false ? nil : (row, encoded)
     }
@@ -214,7 +216,9 @@ final class SourceScan {
     func readNewRecords() throws {
         let ranges = try session.scanner.offsetRanges(of: topics.keys.sorted())
         for (partition, range) in ranges where range.lowerBound > .zero {
-            if let topic = topics[partition.topic.text] { declare(.expiredRecords, in: topic.group) }
+            if let topic = topics[partition.topic.text] {
+                declare(.expiredRecords, in: topic.group)
+            }
         }
         try session.readTopics(ranges.starting(at: positions)) { records in
             guard let topic = records.first.flatMap({ topics[$0.partition.topic.text] }) else {

@@ -40,7 +40,8 @@ final class SourceVerification {
         }
         var (results, keys) = try compare(tables)
         var isRepairUnfinished = false
-        if session.options.repairs, let task = session.task, results.contains(where: \.hasFindings) {
+        if session.options.repairs, let task = session.task, results.contains(where: \.hasFindings)
+        {
             record(results, ticket: .intermediate)
             isRepairUnfinished = try repair(tables, keys: keys, results: &results, task: task)
         }
@@ -77,17 +78,14 @@ final class SourceVerification {
                 guard !later.isAbandoned,
                     let index = results.firstIndex(where: { $0.topics == later.topics })
                 else {
-                    session.addWarning("A repair of \(later.topics[0]) has failed. \(later.skipCause ?? "")")
+                    session.addWarning(
+                        "A repair of \(later.topics[0]) has failed. \(later.skipCause ?? "")")
                     continue
                 }
                 results[index].replaceFindings(with: later)
                 results[index].repairedCount += later.repairedCount
             }
-            for topic in outcome.topicsWithUndeletedRows {
-                repairObstacles[topic] =
-                    "A repair cannot delete the rows that are only in the topic, because it cannot construct the "
-                    + "records that the transforms and the converters would produce."
-            }
+            repairObstacles.merge(outcome.obstacles) { $1 }
             guard outcome.isUnfinished else { return false }
         }
         return true

@@ -43,8 +43,8 @@ final class TableRouter {
     /// the verification began.
     func mayMergeTables() throws -> Bool {
         guard !session.pipeline.steps.isEmpty else { return false }
-        for table in try reader.tables() where !hasReroutedTable && !routedNames.contains(table.name)
-        {
+        for table in try reader.tables()
+        where !hasReroutedTable && !routedNames.contains(table.name) {
             _ = try route(table)
         }
         return try hasReroutedTable || reader.mayHideTables()

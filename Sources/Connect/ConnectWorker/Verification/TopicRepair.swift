@@ -12,8 +12,8 @@ struct TopicRepair {
     struct Outcome {
         /// The comparison of the repaired keys after the repair, with the number of corrected rows.
         var results: [TableComparisonResult] = []
-        /// The topics in which the repair could not construct the delete events for some rows.
-        var topicsWithUndeletedRows: Set<String> = []
+        /// The reason why the repair could not delete some rows from a topic, by topic.
+        var obstacles: [String: String] = [:]
         /// True if concurrent changes have prevented some corrections, so that another repair may succeed.
         var isUnfinished = false
     }
@@ -46,11 +46,14 @@ struct TopicRepair {
         _ = try session.compareTablesWithTopics(onDifference: { difference in
             guard difference.inTopic.count > difference.inTable.count else { return }
             let last = try Correction(payload: difference.inTopic.payload).records[0]
-            guard let records = try deletion(of: difference.key, after: last, scan: scan) else {
-                outcome.topicsWithUndeletedRows.insert(last.topic.text)
-                return
+            do {
+                try deleteSurplusRows(
+                    difference, with: deletion(of: difference.key, after: last, scan: scan))
+            } catch let error as ConnectError where error.kind == .data {
+                outcome.obstacles[last.topic.text] =
+                    "A repair cannot delete the rows that are only in the topic. \(error)"
+                    .masking(session.services.secrets)
             }
-            try deleteSurplusRows(difference, with: records)
         })
         _ = try session.compareTablesWithTopics(onDifference: { difference in
             let (inTable, inTopic) = (difference.inTable, difference.inTopic)
@@ -109,29 +112,28 @@ struct TopicRepair {
         }
     }
 
-    /// Returns the records that delete a key whose latest record is `last`. Returns nil unless a consumer would read
-    /// these records as the deletion of that key.
-    private func deletion(of key: RowKey, after last: ProducerRecord, scan: SourceScan)
-        throws(ConnectError) -> [ProducerRecord]?
+    /// Returns the records that delete a key whose latest record is `last`. Throws a data error unless a consumer would
+    /// read these records as the deletion of that key.
+    private func deletion(of key: RowKey, after last: ProducerRecord, scan: SourceScan) throws
+        -> [ProducerRecord]
     {
+        let unconstructible = ConnectError(
+            .data,
+            "The records that the transforms produce for a deletion cannot be derived from a row's last record."
+        )
         let decoded = try session.decode(last)
-        guard let layout = scan.owner(of: decoded), layout.canConstructDeletions else { return nil }
-        var records: [ProducerRecord] = []
-        for record in layout.deletion(after: decoded) {
-            do throws(ConnectError) {
-                var encoded = try session.encode(
-                    ConnectRecord(topic: record.topic, value: record.value))
-                // Keep the key's bytes and partition, so that compaction removes the earlier records.
-                (encoded.key, encoded.partition) = (last.key, last.partition)
-                encoded.headers = record.headers.map(RecordHeader.init(encoded:))
-                guard layout.deletes(key, try session.decode(encoded)) else { return nil }
-                records.append(encoded)
-            } catch {
-                guard error.kind == .data else { throw error }
-                return nil
-            }
+        guard let layout = scan.owner(of: decoded), layout.canConstructDeletions else {
+            throw unconstructible
         }
-        return records
+        return try layout.deletion(after: decoded).map { record in
+            var encoded = try session.encode(
+                ConnectRecord(topic: record.topic, value: record.value))
+            // Keep the key's bytes and partition, so that compaction removes the earlier records.
+            (encoded.key, encoded.partition) = (last.key, last.partition)
+            encoded.headers = record.headers.map(RecordHeader.init(encoded:))
+            guard layout.deletes(key, try session.decode(encoded)) else { throw unconstructible }
+            return encoded
+        }
     }
 }
 

@@ -63,7 +63,8 @@ final class VerificationRegistry: Sendable {
     func json(of connector: String) throws(RequestError) -> JSONValue {
         let verification = try verification(of: connector)
         let plans: JSONValue? =
-            verification.options.repairs ? .array(verification.repairPlans.map(JSONValue.string)) : nil
+            verification.options.repairs
+            ? .array(verification.repairPlans.map(JSONValue.string)) : nil
         switch verification.state {
         case .running(let progress):
             let fields = JSONValue(fields: [

@@ -14,7 +14,8 @@ extension ConnectCommand {
         let path = ["connectors", name, "verification"]
         let options = JSONValue(fields: [
             "tables": .array(arguments.values("table").map(JSONValue.string)),
-            "repair": .bool(arguments.has("repair")), "acceptLargeRepair": .bool(arguments.has("yes")),
+            "repair": .bool(arguments.has("repair")),
+            "acceptLargeRepair": .bool(arguments.has("yes")),
         ])
         var response = try await worker.send("POST", path, body: options)
         var printed: (activity: String?, time: Instant) = (nil, SystemClock.monotonic())
