@@ -8,7 +8,6 @@ worker, and therefore also the source's work for the producer. It excludes the p
 and the JIT compilers, whose work ends in a long-running JVM.
 """
 
-import asyncio
 import contextlib
 import os
 import subprocess
@@ -29,7 +28,7 @@ from report import Report  # noqa: E402
 from support.cluster import PORT_BASE  # noqa: E402
 from support.connect.mirror_maker import REPLICATED  # noqa: E402
 from support.storage.mirrors import Mirror  # noqa: E402
-from support.tcp_proxy import TCPProxy  # noqa: E402
+from support.tcp_proxy import LatencyProxy  # noqa: E402
 
 DELAY_SECONDS, RECORD_BYTES, RATE, PARTITIONS = 0.05, 1024, 10_000, 6
 # The source's listener for the link, and the proxy's port, which that listener advertises.
@@ -37,27 +36,6 @@ LINK_PORT, PROXY_PORT = PORT_BASE + 50, PORT_BASE + 51
 LINK = f"127.0.0.1:{PROXY_PORT}"
 # The time limit of each wait. MirrorMaker needs minutes to start on a slow machine.
 WAIT_SECONDS = 900
-
-
-class DelayingProxy(TCPProxy):
-    """A proxy that delays all bytes by `DELAY_SECONDS`, and does not limit the bandwidth."""
-
-    async def copy(self, reader, writer):
-        loop, delayed = asyncio.get_running_loop(), asyncio.Queue()
-
-        async def deliver():
-            with contextlib.suppress(OSError), contextlib.closing(writer):
-                while (entry := await delayed.get())[1]:
-                    await asyncio.sleep(entry[0] - loop.time())
-                    writer.write(entry[1])
-                    await writer.drain()
-
-        delivery = asyncio.create_task(deliver())
-        with contextlib.suppress(OSError):
-            while data := await reader.read(1 << 20):
-                delayed.put_nowait((loop.time() + DELAY_SECONDS, data))
-        delayed.put_nowait((0, b""))
-        await delivery
 
 
 def cpu_without_compiler(process):
@@ -156,7 +134,7 @@ def measure(table, seconds=40, warm_up=100, source_implementation=KAFKA):
         listener_security_protocol_map="PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,LINK:PLAINTEXT",
     )
     with contextlib.ExitStack() as stack:
-        stack.callback(DelayingProxy({PROXY_PORT: LINK_PORT}).stop)
+        stack.callback(LatencyProxy({PROXY_PORT: LINK_PORT}, DELAY_SECONDS).stop)
         destination = DefaultSettingsCluster(MARTLET, 1, port_base=PORT_BASE + 10)
         clusters = [stack.enter_context(cluster).start() for cluster in (source, destination)]
         benchmark = Benchmark(*clusters, stack.enter_context(tempfile.TemporaryDirectory(prefix="martlet-bench-")))

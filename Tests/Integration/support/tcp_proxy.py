@@ -60,3 +60,28 @@ class StallingProxy(TCPProxy):
             await asyncio.sleep(0.05)
         writer.write(data)
         await writer.drain()
+
+
+class LatencyProxy(TCPProxy):
+    """A proxy that delays all bytes by `delay` seconds in each direction, and does not limit the bandwidth."""
+
+    def __init__(self, targets, delay):
+        self.delay = delay
+        super().__init__(targets)
+
+    async def copy(self, reader, writer):
+        loop, delayed = asyncio.get_running_loop(), asyncio.Queue()
+
+        async def deliver():
+            with contextlib.suppress(OSError), contextlib.closing(writer):
+                while (entry := await delayed.get())[1]:
+                    await asyncio.sleep(entry[0] - loop.time())
+                    writer.write(entry[1])
+                    await writer.drain()
+
+        delivery = asyncio.create_task(deliver())
+        with contextlib.suppress(OSError):
+            while data := await reader.read(1 << 20):
+                delayed.put_nowait((loop.time() + self.delay, data))
+        delayed.put_nowait((0, b""))
+        await delivery
