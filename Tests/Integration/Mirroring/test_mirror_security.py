@@ -64,6 +64,10 @@ class Security(MirrorTestCase):
         self.until("the new ACL", lambda: "User:bob" in as_admin(destination, "acls", "--list"))
         allow(source, "bob", "Read", "--topic", "orders", action="--remove")
         self.until("the removal of the ACL", lambda: "User:bob" not in as_admin(destination, "acls", "--list"))
+        denial = "--deny-principal", "User:erin", "--operation", "Read", "--resource-pattern-type", "prefixed"
+        as_admin(source, "acls", "--add", "--force", *denial, "--topic", "pii-")
+        allow(source, "erin", "Read", "--topic", "*")
+        self.until("the DENY rule", lambda: "pii-" in as_admin(destination, "acls", "--list"))
 
         # Without ALTER_CONFIGS on the source, a switch waits until the topic is idle.
         done = mirror.tool("--switch", "--topics", "orders")

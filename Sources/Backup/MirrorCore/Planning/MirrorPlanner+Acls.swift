@@ -8,18 +8,27 @@ package import Model
 /// The applications of a topic that has failed over use this cluster, so the source's ACLs no longer control their
 /// access. The mirror removes no ACL that concerns such a topic, and creates no ACL that concerns only such topics.
 extension MirrorPlanner {
-    /// Returns the ACLs of the source that concern the mirrored topics, the mirror's groups, or a transactional ID.
+    /// Returns the source's ACLs that the mirror copies. These are the ACLs that can match a selected topic, a selected
+    /// group or a transactional ID, and the DENY rules that restrict the ALLOW rules among them. A selected topic need
+    /// not exist yet.
     package func relevantAcls(among acls: [ClusterMirrorChange.Acl]) -> [ClusterMirrorChange.Acl] {
         let scopes = AclScopes(of: mirror, in: image)
-        return acls.filter { isRelevant($0, scopes) }
+        // Only a pattern can allow access to a name that the mirror does not select.
+        let patterns = acls.filter { $0.isAllow && $0.isPattern && isRelevant($0, scopes) }
+        return acls.filter { acl in
+            isRelevant(acl, scopes)
+                || scopes.scope(of: acl) != .failedOver && patterns.contains(where: acl.restricts)
+        }
     }
 
     private func isRelevant(_ acl: ClusterMirrorChange.Acl, _ scopes: AclScopes) -> Bool {
         let scope = scopes.scope(of: acl).subtracting(.unmirrored)
+        guard scope != .failedOver else { return false }
         if acl.resourceType == AclResourceType.topic.rawValue {
             return scope.contains(.mirrored)
+                || acl.namePrefix.map(settings.maySelectTopic(startingWith:))
+                    ?? settings.selects(topic: acl.resourceName)
         }
-        guard scope != .failedOver else { return false }
         if acl.resourceType == AclResourceType.group.rawValue {
             return acl.isPattern || settings.selects(group: acl.resourceName)
         }
@@ -31,7 +40,7 @@ extension MirrorPlanner {
     package static func omittedAcls(among acls: [ClusterMirrorChange.Acl])
         -> [ClusterMirrorChange.Acl]
     {
-        acls.filter { $0.binding == nil && $0.permissionType == AclPermissionType.allow.rawValue }
+        acls.filter { $0.binding == nil && $0.isAllow }
     }
 
     /// Returns the change that gives the mirror these ACLs, or nil if the cluster has exactly these ACLs already. The
@@ -81,10 +90,13 @@ extension MirrorPlanner {
         let isCopied: Bool
         /// True if this mirror is a failback, and the source had the ACL when it failed over from this cluster.
         let isRevoked: Bool
+        /// True if the ACL is a DENY rule that restricts a copied ALLOW rule which this cluster keeps.
+        var restrictsKeptRule = false
 
         /// True if the mirror removes the ACL.
         var isObsolete: Bool {
-            !scope.contains(.failedOver) && (isCopied || isRevoked && !scope.contains(.unmirrored))
+            !scope.contains(.failedOver) && !restrictsKeptRule
+                && (isCopied || isRevoked && !scope.contains(.unmirrored))
         }
     }
 
@@ -105,6 +117,12 @@ extension MirrorPlanner {
                 LocalAcl(
                     id: id, rule: rule, scope: scopes.scope(of: acl),
                     isCopied: copiedIDs.contains(id), isRevoked: isRevoked))
+        }
+        let kept = found.filter { ($0.isCopied || $0.isRevoked) && !$0.isObsolete }
+            .map { ClusterMirrorChange.Acl($0.rule) }.filter(\.isAllow)
+        for index in found.indices where found[index].rule.permission == .deny {
+            let acl = ClusterMirrorChange.Acl(found[index].rule)
+            found[index].restrictsKeptRule = kept.contains(where: acl.restricts)
         }
         return found
     }
@@ -206,9 +224,8 @@ private struct AclScopes {
             if acl.principal == Self.anyPrincipal { return AclScope(sortedNames.map(\.scope)) }
             return AclScope([acl.principal, Self.anyPrincipal].compactMap { principals[$0] })
         }
-        guard acl.isPattern else { return topics[acl.resourceName] ?? [] }
+        guard let prefix = acl.namePrefix else { return topics[acl.resourceName] ?? [] }
         // If a prefix matches any name, it matches the first name that does not sort before the prefix.
-        let prefix = acl.patternType == PatternType.prefixed.rawValue ? acl.resourceName.text : ""
         let matching = sortedNames.filter { _, names in
             let index = names.firstIndexAfter { $0 >= prefix }
             return index < names.count && names[index].hasPrefix(prefix)
@@ -230,10 +247,27 @@ extension ClusterMirrorChange.Acl {
         patternType != PatternType.literal.rawValue || resourceName == "*"
     }
 
-    /// Returns true if the ACL matches a resource name. A pattern of an unknown type may match any name.
+    fileprivate var isAllow: Bool { permissionType == AclPermissionType.allow.rawValue }
+
+    /// The text with which all matching names start, or nil if the ACL matches only one name. A pattern of an unknown
+    /// type may match any name.
+    fileprivate var namePrefix: String? {
+        patternType == PatternType.prefixed.rawValue ? resourceName.text : isPattern ? "" : nil
+    }
+
     fileprivate func matches(_ name: Identifier) -> Bool {
-        patternType == PatternType.prefixed.rawValue
-            ? name.text.hasPrefix(resourceName.text) : isPattern || resourceName == name
+        namePrefix.map(name.text.hasPrefix) ?? (resourceName == name)
+    }
+
+    /// Returns true if this ACL may deny a request that the ALLOW rule `allow` permits.
+    fileprivate func restricts(_ allow: Self) -> Bool {
+        guard !isAllow, resourceType == allow.resourceType,
+            principal == allow.principal
+                || [principal, allow.principal].contains(AclScopes.anyPrincipal)
+        else { return false }
+        // Two patterns overlap exactly if one pattern matches the shortest name of the other pattern.
+        return matches(allow.namePrefix.map { Identifier($0) } ?? allow.resourceName)
+            || allow.matches(namePrefix.map { Identifier($0) } ?? resourceName)
     }
 
     /// The 64-bit FNV-1a hash of all fields. Two clusters compare these hashes, so the function must never change.

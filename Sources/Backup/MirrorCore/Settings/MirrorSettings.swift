@@ -20,8 +20,15 @@ package struct MirrorError: Error, Equatable, Sendable, CustomStringConvertible 
 package struct NamePatterns {
     private final class Compiled {
         let pattern: TopicPattern
+        /// A text with which every matching name starts.
+        let prefix: Substring
 
-        init(_ text: String) throws(PatternError) { pattern = try TopicPattern.compile(text) }
+        init(_ text: String) throws(PatternError) {
+            pattern = try TopicPattern.compile(text)
+            let literal = text.prefix { $0.isLetter || $0.isNumber || "_-".contains($0) }
+            let isOptional = text.dropFirst(literal.count).first.map("?*{".contains) == true
+            prefix = text.contains("|") ? "" : literal.dropLast(isOptional ? 1 : 0)
+        }
     }
 
     /// The largest number of patterns in one list.
@@ -51,6 +58,12 @@ package struct NamePatterns {
 
     package func matches(_ name: Identifier) -> Bool {
         literals.contains(name) || compiled.contains { $0.pattern.matches(name.text) }
+    }
+
+    /// Returns false only if no name that starts with `prefix` matches.
+    func mayMatchName(startingWith prefix: String) -> Bool {
+        literals.contains { $0.text.hasPrefix(prefix) }
+            || compiled.contains { $0.prefix.hasPrefix(prefix) || prefix.hasPrefix($0.prefix) }
     }
 }
 
@@ -140,6 +153,11 @@ package struct MirrorSettings {
     package func selects(topic name: Identifier) -> Bool {
         !name.text.hasPrefix("__") && topics.included.matches(name)
             && !topics.excluded.matches(name)
+    }
+
+    /// Returns false only if the mirror's patterns select no topic whose name starts with `prefix`.
+    func maySelectTopic(startingWith prefix: String) -> Bool {
+        !prefix.hasPrefix("__") && topics.included.mayMatchName(startingWith: prefix)
     }
 
     package func selects(group name: Identifier) -> Bool {
