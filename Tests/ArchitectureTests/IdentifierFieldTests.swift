@@ -19,7 +19,7 @@ struct IdentifierFieldTests {
     /// sentences.
     private static let mirrorTextFields: Set<Substring> = [
         "BootstrapServers", "ExcludedTopics", "FollowedConfigs", "IncludedTopics", "Problem",
-        "Problems", "SourceClusterId", "Topics", "UpstreamClusterIds", "Warnings",
+        "Problems", "SourceClusterId", "Summary", "Topics", "UpstreamClusterIds", "Warnings",
     ]
 
     @Test func `every protocol schema field that contains a name or an ID is typed as identifier`()

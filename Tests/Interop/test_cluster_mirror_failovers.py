@@ -94,7 +94,7 @@ class Failovers(InteropTest):
 
     def start_mirror(self, source, destination, prefix):
         mirror = Mirror(source, destination, mirror_cut_interval_ms=500, mirror_metadata_refresh_interval_ms=5000)
-        mirror.create().tool("--start", "--topics", f"{prefix}-.*")
+        mirror.create().tool("--start", "--topics", f"{prefix}-.*", "--yes")
         return mirror
 
     def check(self, cluster, prefix):
@@ -135,7 +135,7 @@ class Failovers(InteropTest):
         seen = Results(self.destination, prefix).read().records
         described = mirror.describe()
         self.assertTrue(described["exactlyOnce"], described["warnings"])
-        mirror.tool("--stop", "--topics", ".*")
+        mirror.tool("--stop", "--topics", ".*", "--exact")
         kept = Results(self.destination, prefix).read().records
         for topic in ("requests", "ledger", "counts"):
             self.assertEqual(set(seen[topic]) - set(kept[topic]), set(), "A consumer has seen a removed record.")

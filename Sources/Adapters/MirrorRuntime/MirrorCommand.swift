@@ -22,6 +22,9 @@ final class MirrorCommand {
     /// and the command then derives the change again.
     private static let conflictBackoff = Duration.milliseconds(20)
     private static let conflictTimeout = Duration.seconds(10)
+    /// The time for which a failover waits for the reports of all leaders, and the pause between two queries.
+    private static let leaderTimeout = Duration.seconds(10)
+    private static let leaderBackoff = Duration.milliseconds(200)
 
     private let command: ClusterMirrorCommand
     private let manager: MirrorManager
@@ -59,7 +62,7 @@ final class MirrorCommand {
             case .switchOver: try startSwitch()
             case .pause: changePhases(by: .pause)
             case .resume: changePhases(by: .resume)
-            case .stop: changePhases(by: .stop)
+            case .stop: try stop(until: context.loop.now + Self.leaderTimeout)
             case .verifySwitch: try verifySwitch()
             case nil: throw MirrorError("The action \(command.actionCode) is not supported.")
             }
@@ -250,47 +253,68 @@ final class MirrorCommand {
                     if let problem = found.error?.description ?? found.value?.problem {
                         return reject(MirrorError(problem))
                     }
-                    let candidates: [MirrorPlanner.Candidate] =
-                        names.compactMap { name in
-                            guard let topic = topics[name], let configs = found.value?.configs[name]
-                            else { return nil }
-                            return MirrorPlanner.Candidate(name, topic, configs)
-                        }
-                    attempt { () throws(MirrorError) in
-                        try start(candidates, sourceTopics: Set(topics.keys))
-                    }
+                    start(found.value?.configs ?? [:], with: client, in: topology)
                 }
             }
         }
     }
 
-    private func start(_ candidates: [MirrorPlanner.Candidate], sourceTopics: Set<Identifier>)
-        throws(MirrorError)
-    {
-        let existing = result.selectedTopics.compactMap { context.image.topicID(named: $0)?.uuid }
-        let isFailback = candidates.contains { candidate in
-            context.image.topicID(named: candidate.name).map(candidate.hasFailedOver(from:)) == true
+    /// Compares the logs of the topics that both clusters have, and starts the selected topics.
+    private func start(
+        _ configs: [Identifier: SourceTopicConfigs], with client: SourceCluster,
+        in topology: ClusterTopology
+    ) {
+        let image = context.image
+        var existing: [Identifier: TopicID] = [:]
+        for name in result.selectedTopics {
+            guard let id = image.topicID(named: name) else { continue }
+            if image.mirroredTopic(id)?.state.phase ?? .stopped == .stopped { existing[name] = id }
         }
-        if isFailback {
-            result.warnings.append(
-                "This is a failback. The records that this cluster has received after the failover's cut are "
-                    + "set aside. List them with martlet set-aside.")
-            if let warning = try planner().warning(
-                aboutFailback: command, sourceTopics: sourceTopics)
+        client.candidates(configs, comparing: Set(existing.keys), in: topology) { [self] found in
+            guard let candidates = found.value else {
+                let cause = found.error?.description ?? ""
+                return reject(
+                    MirrorError(
+                        "Nothing has changed, because the clusters cannot be compared. \(cause)"))
+            }
+            let ids = result.selectedTopics.compactMap { existing[$0]?.uuid }
+            manager.queryProgress(ClusterMirrorQuery(mirrorName: name, otherTopicIDs: ids)) {
+                [self] in
+                start(candidates, sourceTopics: Set(topology.partitions.keys.map(\.topic)), $0)
+            }
+        }
+    }
+
+    private func start(
+        _ candidates: [MirrorPlanner.Candidate], sourceTopics: Set<Identifier>,
+        _ progress: MirrorProgress
+    ) {
+        let earlierWarnings = result.warnings
+        submit { [self] () throws(MirrorError) in
+            let planner = try planner()
+            let plan = try planner.start(
+                candidates, for: command, progress: progress,
+                defaultReplicationFactor: context.brokerSettings.int("default.replication.factor"),
+                now: context.loop.wallTime)
+            result.warnings = earlierWarnings
+            if plan.isFailback,
+                let warning = try planner.warning(
+                    aboutFailback: command, sourceTopics: sourceTopics)
             {
                 result.warnings.append(warning)
             }
+            try report(plan.summary, rejection: plan.rejection)
+            return plan.change
         }
-        manager.queryProgress(ClusterMirrorQuery(mirrorName: name, otherTopicIDs: existing)) {
-            [self] progress in
-            submit { [self] () throws(MirrorError) in
-                try planner().start(
-                    candidates, for: command, progress: progress,
-                    defaultReplicationFactor: context.brokerSettings.int(
-                        "default.replication.factor"),
-                    now: context.loop.wallTime)
-            }
-        }
+    }
+
+    /// Adds the description of a change to the result. Throws if the change needs a further flag from the operator. A
+    /// dry run instead warns of the missing flag.
+    private func report(_ summary: [String], rejection: String?) throws(MirrorError) {
+        result.summary = summary.map { $0.truncated(toBytes: 4_000) }
+        guard let rejection else { return }
+        guard !command.isDryRun else { return result.warnings.append(rejection) }
+        throw MirrorError((["Nothing has changed. \(rejection)"] + summary).joined(separator: "\n"))
     }
 
     /// Starts the topic of the schema registry. A rejection is only a warning, because the operator has not named that
@@ -302,6 +326,7 @@ final class MirrorCommand {
             if ErrorCode(rawValue: outcome.code) == .none {
                 result.revision = outcome.revision
                 result.selectedTopics += outcome.selectedTopics
+                result.summary += outcome.summary
             } else {
                 result.warnings.append("The source's schemas are not mirrored. \(outcome.message)")
             }
@@ -404,7 +429,49 @@ final class MirrorCommand {
             let topics = try planner.topics(selectedBy: command)
             result.warnings = earlierWarnings + planner.warnings(of: action, for: topics)
             result.selectedTopics = topics.map(\.name)
-            return try planner.change(topics, by: action, for: command, fenced: fenced)
+            result.summary = planner.unfencingInstructions(for: fenced)
+            return try planner.change(topics, by: action, fenced: fenced)
         }
+    }
+
+    /// Begins a failover. The command first waits until `deadline` for the reports of all leaders, because a partition
+    /// without a report can keep only the records of its cut.
+    private func stop(until deadline: Instant) throws(MirrorError) {
+        guard let choice = FailoverChoice(rawValue: command.failoverChoiceCode) else {
+            throw MirrorError("The failover choice \(command.failoverChoiceCode) is not supported.")
+        }
+        let query = ClusterMirrorQuery(
+            mirrorName: name, includesTransactions: true, includesTimestampSpans: true)
+        manager.queryProgress(query) { [self] progress in
+            let makePlan = { [self] (planner: MirrorPlanner) throws(MirrorError) -> FailoverPlan in
+                FailoverPlan(
+                    of: try planner.topics(selectedBy: command), in: planner.mirror, choice: choice,
+                    progress: progress, localTime: context.loop.wallTime)
+            }
+            attempt { () throws(MirrorError) in
+                let loop = context.loop
+                if try makePlan(planner()).unreportedPartition != nil, loop.now < deadline {
+                    loop.scheduleTimer(at: loop.now + Self.leaderBackoff) { [self] in
+                        attempt { () throws(MirrorError) in try stop(until: deadline) }
+                    }
+                    return
+                }
+                submit { [self] () throws(MirrorError) in
+                    let planner = try planner()
+                    return try stop(makePlan(planner), planner)
+                }
+            }
+        }
+    }
+
+    private func stop(_ plan: FailoverPlan, _ planner: MirrorPlanner) throws(MirrorError)
+        -> ClusterMirrorChange
+    {
+        result.selectedTopics = plan.topics.map(\.name)
+        result.unprotectedTopics = planner.unprotectedTopics
+        result.warnings = planner.warnings(of: .stop, for: plan.topics)
+        let olderCut = planner.olderCut(among: plan.topics).map { [$0] } ?? []
+        try report(plan.summary + olderCut, rejection: plan.rejection)
+        return planner.stop(plan, for: command)
     }
 }

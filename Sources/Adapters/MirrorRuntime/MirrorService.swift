@@ -81,7 +81,9 @@ final class MirrorService: ClusterMirrorService {
     /// Returns the worker for a mirror's current definition. The copies continue if only the topic patterns have
     /// changed.
     private func worker(of name: Identifier) -> Worker? {
-        guard let definition = manager.context.image.definition(ofMirror: name) else { return nil }
+        guard var definition = manager.context.image.definition(ofMirror: name) else { return nil }
+        // The coordinator itself stores these names, and must not restart when they change.
+        definition.unprotectedTopics = []
         if let known = workers[name], known.definition == definition { return known }
         let keepsCopies =
             workers[name]?.definition.properties == definition.properties

@@ -7,9 +7,9 @@ public import Model
 ///                                          ▼  │
 ///                                       switching ─► stopping ─► stopped
 ///
-/// A new topic starts in `mirroring`, an existing empty topic in `logTruncation`, and a failback in `logAlignment`. A
-/// topic that is being aligned or copied can enter `failed`, and leaves that phase when it is resumed. A failed topic
-/// can also be paused. Every phase before `stopping` can change to `stopping`.
+/// A new topic starts in `mirroring`, an existing empty topic in `logTruncation`, and a topic that has records in
+/// `logAlignment`. A topic that is being aligned or copied can enter `failed`, and leaves that phase when it is
+/// resumed. A failed topic can also be paused. Every phase before `stopping` can change to `stopping`.
 public enum MirrorPhase: Int8, CaseIterable, Sendable {
     /// The leaders search for the end of the records that they share with the source. No record is removed yet.
     case logAlignment = 1
@@ -59,6 +59,16 @@ public enum ClusterMirrorAction: Int8, Sendable {
     case switchOver = 8
     /// Checks after a switch that the source's logs still end where the destination's logs have failed over.
     case verifySwitch = 9
+}
+
+/// The operator's choice of the offsets at which a failover ends the topics that have transactions (decision 0501).
+public enum FailoverChoice: Int8, Sendable {
+    /// The failover is exact if it sets aside at most a few seconds of copied records, and is rejected otherwise.
+    case automatic = 0
+    /// The logs end at their cuts, so every transaction is complete or absent.
+    case exact = 1
+    /// The logs keep all copied records, and the open transactions are aborted. Transactions can be partial.
+    case keepCopied = 2
 }
 
 /// A message about cluster mirrors (decision 0380).

@@ -101,7 +101,7 @@ extension MirrorManager {
                     problems: reports.flatMap(\.problems), warnings: reports.flatMap(\.warnings),
                     finishedOffsetsPartitions: reports.flatMap(\.finishedOffsetsPartitions),
                     finishedShareStatePartitions: reports.flatMap(\.finishedShareStatePartitions),
-                    partitions: reports.flatMap(\.partitions)))
+                    groups: reports.flatMap(\.groups), partitions: reports.flatMap(\.partitions)))
         }
         let bound = LoopBound(collector, on: context.loop)
         for (index, peer) in peers.enumerated() {
@@ -121,8 +121,13 @@ extension MirrorManager {
         }
         let ids = Set(topics.keys).union(query.otherTopicIDs.map { TopicID($0) })
         for id in ids.sorted(by: TopicID.isOrdered) {
-            report.partitions += partitions(of: id).compactMap(Self.report)
+            report.partitions += partitions(of: id).compactMap { Self.report(of: $0, for: query) }
             guard let name = context.image.topic(id)?.name else { continue }
+            if query.otherTopicIDs.contains(id.uuid) {
+                report.groups += offsetWriter.groups(withOffsetsIn: name).map {
+                    .init(topicID: id.uuid, groupID: $0)
+                }
+            }
             report.warnings += (offsetWriter.groupsWithMembers[id] ?? []).map {
                 "Group \($0) has members in this cluster, so its position in topic \(name) can "
                     + "differ from the cut. Stop an exactly-once application before the failover."
@@ -138,14 +143,31 @@ extension MirrorManager {
         return report
     }
 
-    private static func report(of partition: Partition) -> ClusterMirrorReport.Partition? {
+    private static func report(of partition: Partition, for query: ClusterMirrorQuery)
+        -> ClusterMirrorReport.Partition?
+    {
         guard let leader = partition.leader else { return nil }
         let log = partition.log
         var report = ClusterMirrorReport.Partition(
             topicID: partition.key.topicID.uuid, index: partition.key.partition,
             leaderEpoch: leader.leaderEpoch.rawValue, logEndOffset: log.logEndOffset.rawValue,
             highWatermark: leader.highWatermark.rawValue)
-        guard partition.isMirrored, let topic = partition.mirror?.topic else { return report }
+        guard partition.isMirrored, let mirror = partition.mirror else { return report }
+        let topic = mirror.topic
+        if query.includesTransactions, topic.phase != .stopping {
+            // Without the producer state, the log could have transactions that the report does not show.
+            guard !log.lacksProducerState else { return nil }
+            report.producers = partition.transactionalProducers
+            report.maxProducerID = partition.highestAssignedProducerID.rawValue
+        }
+        if query.includesTimestampSpans {
+            do throws(LogError) {
+                report.timestampSpanMs = try partition.timestampSpan(
+                    from: Offset(mirror.cut.endOffset))
+            } catch {
+                (report.timestampSpanMs, report.problem) = (-1, "The log cannot be read: \(error)")
+            }
+        }
         if !leader.hasEnoughInSync {
             report.problem =
                 "The ISR has \(leader.inSyncReplicas.count) replicas, but min.insync.replicas is "

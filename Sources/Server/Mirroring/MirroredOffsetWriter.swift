@@ -50,6 +50,12 @@ final class MirroredOffsetWriter {
         return coordinatorEpochs.keys.filter { $0.topicID == id }.map(\.partition).sorted()
     }
 
+    /// Returns the groups of this shard's coordinators that have committed offsets in a topic.
+    func groups(withOffsetsIn topic: Identifier) -> [Identifier] {
+        coordinatorManager.coordinatorsInOrder.filter { $0.rejection == nil }
+            .flatMap { $0.stateMachine.groups(withOffsetsIn: topic) }
+    }
+
     /// Starts a pass for each topic whose offsets may differ from the committed offsets.
     func write(
         _ topics: [(id: TopicID, state: MirroredTopicState)], service: (any ClusterMirrorService)?

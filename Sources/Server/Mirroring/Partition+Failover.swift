@@ -1,11 +1,11 @@
 internal import Bytes
 internal import InternalRecords
 internal import LogStorage
-internal import Model
+package import Model
 internal import Ports
 internal import ProducerState
 internal import Records
-internal import Replicas
+package import Replicas
 internal import Replication
 internal import ServerCore
 
@@ -49,5 +49,39 @@ extension Partition {
                 return storageFailed(error)
             }
         }
+    }
+}
+
+/// The properties of a leader's log from which the cuts and a failover are planned.
+extension Partition {
+    /// The highest producer ID in the log's producer state that a controller has assigned.
+    package var highestAssignedProducerID: ProducerID {
+        log.producers?.sortedEntries.last { $0.producerID < ProducerID.firstSelfAssigned }?
+            .producerID ?? .none
+    }
+
+    /// The producers that have an open transaction or a transaction marker in the log's producer state.
+    var transactionalProducers: [ClusterMirrorReport.Producer] {
+        (log.producers?.sortedEntries ?? [])
+            .filter { $0.coordinatorEpoch >= 0 || $0.transactionFirstOffset != nil }
+            .map {
+                .init(
+                    producerID: $0.producerID.rawValue, lastOffset: $0.lastOffset.rawValue,
+                    openTransactionOffset: $0.transactionFirstOffset?.rawValue ?? -1)
+            }
+    }
+
+    /// Returns the difference between the timestamps of the last batch and of the batch at `offset`, in milliseconds.
+    func timestampSpan(from offset: Offset) throws(LogError) -> Int64 {
+        let start = max(offset, log.logStartOffset)
+        guard start < log.logEndOffset else { return 0 }
+        var times: [Int64] = []
+        for position in [start, log.logEndOffset - 1] {
+            var batches = try log.read(
+                from: position, upTo: log.logEndOffset, maxBytes: 1, minOneBatch: true
+            ).batches
+            times.append(max(0, try batches.next()?.header.maxTimestamp.rawValue ?? 0))
+        }
+        return abs(times[1] - times[0])
     }
 }

@@ -113,7 +113,8 @@ package final class FailoverScenario {
         -> ClusterMirrorCommand
     {
         ClusterMirrorCommand(
-            actionCode: action.rawValue, mirrorName: Self.mirrorName, topics: topics)
+            actionCode: action.rawValue, mirrorName: Self.mirrorName, topics: topics,
+            failoverChoiceCode: FailoverChoice.exact.rawValue, isConfirmed: true)
     }
 
     /// Starts the mirror on the standby site, which is a failback in every round but the first. Returns when a cut has
@@ -166,8 +167,11 @@ package final class FailoverScenario {
         try wait(until: "a new cut has all topics and groups") {
             let (image, topics) = (checker.committedMetadata, mirroredTopics)
             let groups = topics.flatMap { image.mirroredGroupOffsets(of: $0.id).groups }
-            return image.cutTime(ofMirror: Self.mirrorName) ?? .none > cutTime && groups.count == 2
-                && topics.allSatisfy { $0.state.isInCut && $0.state.hasCut }
+            let mirror = image.clusterMirror(Self.mirrorName)
+            return groups.count == 2
+                && topics.allSatisfy {
+                    $0.state.hasCut && mirror?.cutTime(of: $0.state) ?? .none > cutTime
+                }
         }
     }
 

@@ -20,10 +20,7 @@ struct MirrorAclTests {
     init() throws {
         fixture = try MirrorFixture()
         try fixture.start()
-        let source = try #require(MirrorFixture.source(id: 501)["orders"])
-        try fixture.submit(
-            fixture.planner().discover(
-                .init("stock", source, SourceTopicConfigs()), defaultReplicationFactor: 1, now: 0))
+        try fixture.discover("stock")
     }
 
     /// Follows a source with these ACLs, and returns the destination's ACLs and the warning.
@@ -54,6 +51,75 @@ struct MirrorAclTests {
         let added = AclBinding(.allow, "User:new", .read, on: .topic, "ord", pattern: .prefixed)
         let (acls, warning) = try follow(Self.all + [added])
         #expect(acls == Set(Self.all).subtracting([Self.movedGroup]) && warning.isEmpty)
+    }
+
+    @Test mutating func `a DENY rule stays as long as the ALLOW rule that it restricts`() throws {
+        let denial = AclBinding(.deny, "User:audit", .all, on: .topic, "pii-", pattern: .prefixed)
+        try follow([Self.allTopics, denial])
+        try fixture.run(.stop)
+        #expect(try follow([]).acls == [Self.allTopics, denial])
+    }
+
+    /// Returns true if `acls` let a principal read a resource, by the rules of Kafka's `StandardAuthorizer`.
+    private func permits(
+        _ acls: some Collection<AclBinding>, _ principal: Identifier, _ kind: AclResourceType,
+        _ name: Identifier
+    ) -> Bool {
+        let matching = acls.filter {
+            $0.kind == kind && [principal, "User:*"].contains($0.principal)
+                && ($0.pattern == .prefixed
+                    ? name.text.hasPrefix($0.name.text) : [name, "*"].contains($0.name))
+        }
+        return !matching.isEmpty && matching.allSatisfy { $0.permission == .allow }
+    }
+
+    @Test(arguments: [".*", "orders", "pii-.*", "retry-(a|b)", "re?try-a", "orders|pii-cards"])
+    func `no principal may do more than in the source, or less on a selected name`(pattern: String)
+        throws
+    {
+        let names: [Identifier] = [
+            "orders", "ord", "o", "pii-", "pii-cards", "pii-x", "retry-", "retry-a", "rtry-a", "r",
+            "x",
+        ]
+        let principals: [Identifier] = ["User:ann", "User:bob", "User:*"]
+        var mirrored = self
+        mirrored.fixture = try MirrorFixture(["mirror.groups.exclude": "pii-.*"])
+        try mirrored.fixture.start()
+        let command = ClusterMirrorCommand(topics: [pattern], excludedTopics: ["pii-x"])
+        let plan = try mirrored.fixture.planner().start(
+            [], for: command, progress: fixture.progress(.init()), defaultReplicationFactor: 1,
+            now: 0)
+        try mirrored.fixture.submit(plan.change)
+        let settings = try mirrored.fixture.planner().settings
+        var random = PRNG(seed: 1)
+        func pick<Element>(_ elements: [Element]) -> Element {
+            elements[Int.random(in: elements.indices, using: &random)]
+        }
+        // Each round replaces the source's ACLs, so the test also covers the removal of copied ACLs.
+        for _ in 0..<100 {
+            let source = Set(
+                (0..<8).map { _ in
+                    let name = pick(names + ["*", "*"])
+                    return AclBinding(
+                        pick([.allow, .allow, .deny]), pick(principals), .read,
+                        on: pick([.topic, .topic, .group]), name,
+                        pattern: name == "*" ? .literal : pick([.literal, .prefixed]))
+                })
+            let copied = try mirrored.follow(Array(source)).acls
+            var wrong: [String] = []
+            for principal in principals {
+                for (kind, name) in names.flatMap({ [(AclResourceType.topic, $0), (.group, $0)] }) {
+                    let isSelected =
+                        kind == .topic
+                        ? settings.selects(topic: name) : settings.selects(group: name)
+                    let here = permits(copied, principal, kind, name)
+                    if here != permits(source, principal, kind, name), here || isSelected {
+                        wrong.append("\(principal) on \(kind) \(name)")
+                    }
+                }
+            }
+            try #require(wrong.isEmpty, "\(wrong) with \(source)")
+        }
     }
 
     /// Gives this cluster `acls`, fails over its topic `orders`, and returns the configs that a failback reads.

@@ -54,7 +54,7 @@ struct MirrorConfigTests {
         try fixture.start(source(own: ["cleanup.policy": "compact,delete"]))
         var compacted: [[Identifier]] = []
         for end: Int64 in [10, 20] {
-            let (planner, cut) = (try fixture.planner(), try #require(try fixture.cut(at: end)))
+            let (planner, cut) = (try fixture.planner(), try fixture.cut(at: end))
             compacted.append(planner.compactedTopics(in: cut))
             let current = source(own: ["cleanup.policy": "delete"])
             try fixture.submit(planner.cut(cut, applying: ["orders": current]))

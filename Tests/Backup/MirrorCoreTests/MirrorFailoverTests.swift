@@ -24,7 +24,8 @@ struct MirrorFailoverTests {
         try fixture.submit(
             fixture.planner().start(
                 [candidate(name)], for: ClusterMirrorCommand(topics: [name.text]),
-                progress: fixture.progress(.init()), defaultReplicationFactor: 1, now: 0))
+                progress: fixture.progress(.init()), defaultReplicationFactor: 1, now: 0
+            ).change)
     }
 
     /// Returns a fixture whose topic `orders` has begun a failback, and the source's proof of the shared records.
@@ -63,12 +64,11 @@ struct MirrorFailoverTests {
         #expect(groups.flatMap(\.partitions).map(\.offset) == [6])
     }
 
-    @Test func `no cut may omit a topic that the source has created since the last cut`() throws {
+    @Test func `a topic that the source has created since the last cut belongs to that cut`() throws
+    {
         var fixture = try withCut()
-        try fixture.submit(
-            fixture.planner().discover(candidate("new"), defaultReplicationFactor: 1, now: 5))
+        try fixture.discover("new")
         let planner = try fixture.planner()
-        #expect(try fixture.cut(at: 20) == nil)
         #expect(planner.warnings(of: .stop, for: planner.mirror.topics).isEmpty)
     }
 
@@ -86,12 +86,9 @@ struct MirrorFailoverTests {
         throws
     {
         var fixture = try withCut()
-        try fixture.submit(
-            fixture.planner().discover(
-                candidate("recopied"), isNew: false, defaultReplicationFactor: 1, now: 5))
+        try fixture.discover("recopied", isNew: false)
         try fixture.submit(fixture.cut(at: 20, time: 9))
-        let planner = try fixture.planner()
-        try fixture.submit(planner.change(planner.mirror.topics, by: .stop, for: .init()))
+        try fixture.stop(fixture.planner().mirror.topics)
         let state = try fixture.planner().mirror.topics[1].state
         #expect(state.failure.contains("had not caught up") && state.cutTimeMs < 0)
     }
@@ -107,7 +104,8 @@ struct MirrorFailoverTests {
         try fixture.submit(
             fixture.planner().start(
                 [], for: all, progress: fixture.progress(.init()), defaultReplicationFactor: 1,
-                now: 0))
+                now: 0
+            ).change)
         let planner = try fixture.planner()
         try planner.checkSwitch(all, sourceTopics: ["orders", "secret1"])
         #expect(throws: MirrorError.self) { try planner.checkSwitch(all, sourceTopics: ["new"]) }
@@ -122,7 +120,7 @@ struct MirrorFailoverTests {
         var fixture = try withCut()
         try start("other", in: &fixture)
         let planner = try fixture.planner()
-        try fixture.submit(planner.change(planner.mirror.topics, by: .switchOver, for: .init()))
+        try fixture.submit(planner.change(planner.mirror.topics, by: .switchOver))
         try fixture.submit(fixture.planner().follow(MirrorFixture.source(), configs: [:]))
         #expect(try fixture.planner().mirror.topics.map(\.state.phase) == [.mirroring, .failed])
     }
@@ -158,10 +156,9 @@ struct MirrorFailoverTests {
     ) throws {
         var fixture = try isFailback ? failingBack().0 : withCut()
         try fixture.submit(fixture.planner().follow([:], configs: [:]))
-        try fixture.submit(fixture.planner().recordTransactions(in: [fixture.topic()]))
-        let obstacle = try #require(try fixture.planner().obstacle(toCutOf: []))
-        try fixture.run(obstacle.contains("--pause") ? .pause : .stop)
-        #expect(try fixture.planner().obstacle(toCutOf: []) == nil)
+        let explanation = MirrorPlanner.explanation(ofNotCopied: try fixture.topic())
+        try fixture.run(explanation.contains("--pause") ? .pause : .stop)
+        #expect(try fixture.topic().state.phase == (isFailback ? .stopping : .paused))
     }
 
     @Test

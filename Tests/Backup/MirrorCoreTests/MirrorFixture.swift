@@ -112,52 +112,76 @@ struct MirrorFixture {
         return MirrorProgress([broker]) { image.partition($0)?.leaderEpoch }
     }
 
+    /// Returns the plan of a command that starts `orders`.
+    ///
+    /// - Parameter existingEnd: The log end offset of this cluster's topic, if that topic exists.
+    func planStart(
+        _ configs: SourceTopicConfigs = .init(), existingEnd: Int64 = 0, sourceEnd: Int64 = 100,
+        isConfirmed: Bool = true
+    ) throws -> MirrorPlanner.StartPlan {
+        let candidates = Self.source().map {
+            MirrorPlanner.Candidate($0.key, $0.value, configs, logEnds: [sourceEnd])
+        }
+        return try planner().start(
+            candidates, for: ClusterMirrorCommand(topics: ["orders"], isConfirmed: isConfirmed),
+            progress: progress(.init(logEndOffset: existingEnd)), defaultReplicationFactor: 1,
+            now: 0)
+    }
+
     mutating func start(_ configs: SourceTopicConfigs = .init(), existingEnd: Int64 = 0) throws {
-        let candidates = Self.source().map { MirrorPlanner.Candidate($0.key, $0.value, configs) }
+        try submit(planStart(configs, existingEnd: existingEnd).change)
+    }
+
+    /// Adds a topic with one partition, as the coordinator does for a new topic of the source.
+    mutating func discover(_ name: Identifier, isNew: Bool = true, now: Timestamp = 5) throws {
+        guard let source = Self.source()["orders"] else {
+            throw MirrorError("The source is empty.")
+        }
         try submit(
-            planner().start(
-                candidates, for: ClusterMirrorCommand(topics: ["orders"]),
-                progress: progress(.init(logEndOffset: existingEnd)), defaultReplicationFactor: 1,
-                now: 0))
+            planner().discover(
+                .init(name, source, .init()), isNew: isNew, progress: progress(.init()),
+                defaultReplicationFactor: 1, now: now))
     }
 
     mutating func run(_ action: ClusterMirrorAction) throws {
-        try submit(
-            planner().change([topic()], by: action, for: ClusterMirrorCommand(topics: ["orders"])))
+        try action == .stop ? stop([topic()]) : submit(planner().change([topic()], by: action))
     }
 
-    /// Returns the cut through a partition `orders-0` that is idle, and whose leader sends `report`.
-    static func cut(through report: ClusterMirrorReport.Partition, logStart: Offset = .zero)
-        -> CutAttempt.Cut?
-    {
-        let (partition, progress) = (TopicPartition("orders", 0), CutAttempt.Progress(report))
-        var attempt = CutAttempt([partition: progress])
-        attempt.logStarts = [partition: logStart]
-        attempt.receive(sweep: [partition: progress.committedEnd])
-        attempt.receive(settled: [])
-        attempt.receive(sweep: [partition: progress.committedEnd])
-        guard case .found(let cut) = attempt.search([partition: progress]) else { return nil }
+    /// Returns the plan of a failover in which the leader of `orders-0` reports `report`.
+    func planFailover(
+        of topics: [MirroredTopic], _ choice: FailoverChoice = .exact,
+        report: ClusterMirrorReport.Partition = .init(), now: Timestamp = 1
+    ) throws -> FailoverPlan {
+        FailoverPlan(
+            of: topics, in: try planner().mirror, choice: choice, progress: progress(report),
+            localTime: now)
+    }
+
+    mutating func stop(_ topics: [MirroredTopic]) throws {
+        let command = ClusterMirrorCommand(topics: topics.map(\.name.text))
+        try submit(planner().stop(planFailover(of: topics), for: command))
+    }
+
+    /// Returns a cut of `orders-0` without transactions.
+    static func cut(at end: Int64, logStart: Offset = .zero, time: Timestamp = 1) -> MirrorCut {
+        var cut = MirrorCut()
+        cut.partitions[TopicPartition("orders", 0)] = .init(
+            logStartOffset: logStart.rawValue, endOffset: end, stableOffset: end)
+        cut.times["orders"] = time
         return cut
     }
 
     /// Returns the change that stores a cut of `orders-0` at `end`.
     func cut(
         at end: Int64, logStart: Offset = .zero, groups: [Identifier: Offset] = [:],
-        maxProducerID: Int64 = -1,
-        time: Timestamp = 1
-    )
-        throws -> ClusterMirrorChange?
-    {
-        let partition = TopicPartition("orders", 0)
-        let report = ClusterMirrorReport.Partition(
-            logEndOffset: end, highWatermark: end, generation: 1, maxProducerID: maxProducerID)
-        guard let cut = Self.cut(through: report, logStart: logStart) else { return nil }
-        let offsets = Dictionary(
-            uniqueKeysWithValues: groups.map {
-                (GroupPartition($0.key, partition), GroupOffset($0.value, metadata: ""))
-            })
-        return try planner().store(
-            cut, of: [topic()], offsets: CutOffsets(offsets, isExact: true), time: time,
-            finishesSwitch: false)
+        maxProducerID: Int64 = -1, time: Timestamp = 1
+    ) throws -> ClusterMirrorChange {
+        var cut = Self.cut(at: end, logStart: logStart, time: time)
+        cut.maxProducerID = maxProducerID
+        for (group, offset) in groups {
+            let key = GroupPartition(group, TopicPartition("orders", 0))
+            cut.groupOffsets[key] = GroupOffset(offset, metadata: "")
+        }
+        return try planner().store(cut, finishesSwitch: false)
     }
 }

@@ -11,58 +11,43 @@ import Testing
 struct MirrorOmissionTests {
     private let partition = TopicPartition("orders", 0)
 
-    /// Returns a fixture with a cut of `orders`, and a second topic `other` that has failed.
-    private func withFailedTopic(hasTransactions: Bool) throws -> MirrorFixture {
+    /// Returns a fixture whose topics `orders` and `other` have the same cut, and whose topic `other` is paused.
+    private func withPausedTopic() throws -> MirrorFixture {
         var fixture = try MirrorFixture()
         try fixture.start()
-        try fixture.submit(fixture.cut(at: 10))
-        let source = try #require(MirrorFixture.source()["orders"])
-        try fixture.submit(
-            fixture.planner().discover(
-                .init("other", source, .init()), defaultReplicationFactor: 1, now: 5))
+        try fixture.discover("other")
+        var cut = MirrorFixture.cut(at: 10)
+        (cut.times["other"], cut.transactionalTopics) = (1, ["orders", "other"])
+        try fixture.submit(fixture.planner().store(cut, finishesSwitch: false))
         let planner = try fixture.planner()
-        if hasTransactions {
-            try fixture.submit(planner.recordTransactions(in: [planner.mirror.topics[1]]))
-        }
-        try fixture.submit(fixture.planner().follow(MirrorFixture.source(), configs: [:]))
+        try fixture.submit(planner.change([planner.mirror.topics[1]], by: .pause))
         return fixture
-    }
-
-    @Test(arguments: [false, true])
-    func `a cut omits a failed topic only if that topic has no transactions`(hasTransactions: Bool)
-        throws
-    {
-        let fixture = try withFailedTopic(hasTransactions: hasTransactions)
-        let isRejected = try fixture.cut(at: 20) == nil
-        #expect(isRejected == hasTransactions)
     }
 
     /// - Parameter commands: The indexes of the topics that each `--stop` command selects.
     @Test(arguments: [[[0, 1]], [[1], [0]], [[0], [1]], [[0], [0, 1]]])
-    func `pausing a failed topic lets the cuts continue, and makes a later failover incomplete`(
+    func `the failover of a topic that a cut of connected topics has omitted is incomplete`(
         commands: [[Int]]
     ) throws {
-        var fixture = try withFailedTopic(hasTransactions: true)
-        var planner = try fixture.planner()
-        try fixture.submit(planner.change([planner.mirror.topics[1]], by: .pause, for: .init()))
-        try fixture.submit(fixture.cut(at: 20, time: 9))
+        var fixture = try withPausedTopic()
+        var cut = MirrorFixture.cut(at: 20, time: 9)
+        cut.omittedTopics = ["other"]
+        try fixture.submit(fixture.planner().store(cut, finishesSwitch: false))
         for indexes in commands {
-            planner = try fixture.planner()
-            let topics = indexes.map { planner.mirror.topics[$0] }
-            try fixture.submit(planner.change(topics, by: .stop, for: .init()))
+            let topics = try fixture.planner().mirror.topics
+            try fixture.stop(indexes.map { topics[$0] })
         }
         let failures = try fixture.planner().mirror.topics.map(\.state.failure)
         #expect(failures[0].isEmpty && failures[1].contains("older cut"))
     }
 
-    @Test func `the failover of a paused topic is complete if no later cut has omitted the topic`()
+    @Test
+    func `the failover of a paused topic is complete if only unconnected topics have later cuts`()
         throws
     {
-        var fixture = try withFailedTopic(hasTransactions: true)
-        var planner = try fixture.planner()
-        try fixture.submit(planner.change([planner.mirror.topics[1]], by: .pause, for: .init()))
-        planner = try fixture.planner()
-        try fixture.submit(planner.change([planner.mirror.topics[1]], by: .stop, for: .init()))
+        var fixture = try withPausedTopic()
+        try fixture.submit(fixture.cut(at: 20, time: 9))
+        try fixture.stop(fixture.planner().mirror.topics)
         #expect(try fixture.planner().mirror.topics[1].state.failure.isEmpty)
     }
 
@@ -106,16 +91,14 @@ struct MirrorOmissionTests {
         try fixture.start()
         let topics = [try fixture.topic()]
         var progress = SwitchProgress()
-        return try rounds.indices.first { index in
+        return rounds.indices.first { index in
             let (round, now) = (rounds[index], Instant.zero + .seconds(index))
             progress.receive(isFenced: true, now: now)
             if progress.isQuiet(topics, now: now) {
                 progress.receive(logEnds: [partition: Offset(round.logEnd)])
             }
-            let report = ClusterMirrorReport.Partition(
-                logEndOffset: round.cut, highWatermark: round.cut, generation: 1,
-                dataEndOffset: round.data)
-            let cut = try #require(MirrorFixture.cut(through: report))
+            var cut = MirrorFixture.cut(at: round.cut)
+            cut.dataEnds[partition] = Offset(round.data)
             return progress.obstacle(to: cut, of: topics, now: now) == nil
         }
     }

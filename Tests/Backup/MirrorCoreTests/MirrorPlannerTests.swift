@@ -60,14 +60,72 @@ struct MirrorPlannerTests {
         #expect(try fixture.topic().state.partitions[0].endOffset == 10)
     }
 
-    @Test func `a cut never moves backward, and an unchanged cut is stored once a minute`() throws {
+    @Test func `an unchanged cut is stored once a minute`() throws {
         var fixture = try started()
         try fixture.submit(fixture.cut(at: 10))
-        #expect(try fixture.cut(at: 9) == nil)
         let stored = try [Timestamp(60_000), 60_001].map {
-            try fixture.cut(at: 10, time: $0).map(fixture.planner().isWorthStoring)
+            try fixture.planner().isWorthStoring(fixture.cut(at: 10, time: $0))
         }
         #expect(stored == [false, true])
+    }
+
+    @Test func `a partition without a new cut keeps its cut, its time and its group offsets`()
+        throws
+    {
+        var fixture = try started()
+        try fixture.submit(fixture.cut(at: 10, groups: ["billing": 4], time: 100))
+        try fixture.discover("other")
+        var cut = MirrorCut()
+        cut.partitions[TopicPartition("other", 0)] = .init(endOffset: 3, stableOffset: 3)
+        cut.times["other"] = 9_000
+        try fixture.submit(fixture.planner().store(cut, finishesSwitch: false))
+        let (planner, topic) = (try fixture.planner(), try fixture.topic())
+        #expect(planner.mirror.topics.map { planner.mirror.cutTime(of: $0.state) } == [100, 9_000])
+        #expect(topic.state.partitions[0].endOffset == 10)
+        #expect(fixture.image.mirroredGroupOffsets(of: topic.id).groups.count == 1)
+        #expect(planner.olderCut(among: [topic])?.contains("Topic orders") == true)
+    }
+
+    @Test(arguments: [false, true])
+    func `a cut keeps the stored offset of a missing group only if some groups could not be read`(
+        lacksGroups: Bool
+    ) throws {
+        var fixture = try started()
+        try fixture.submit(fixture.cut(at: 10, groups: ["billing": 4]))
+        var cut = MirrorFixture.cut(at: 20)
+        cut.lacksGroups = lacksGroups
+        try fixture.submit(fixture.planner().store(cut, finishesSwitch: false))
+        let groups = try fixture.image.mirroredGroupOffsets(of: fixture.topic().id).groups
+        #expect(groups.isEmpty != lacksGroups)
+    }
+
+    @Test func `the coordinator adopts an existing topic only if that topic is empty`() throws {
+        var fixture = try withLocalTopic()
+        let (planner, source) = (
+            try fixture.planner(), try #require(MirrorFixture.source()["orders"])
+        )
+        func discover(_ progress: MirrorProgress) throws -> ClusterMirrorChange {
+            try planner.discover(
+                .init("orders", source, .init()), progress: progress, defaultReplicationFactor: 1,
+                now: 0)
+        }
+        let occupied = fixture.progress(.init(logEndOffset: 1))
+        #expect(failure { _ = try discover(occupied) }.contains("already has other data"))
+        #expect(failure { _ = try discover(MirrorProgress([]) { _ in nil }) }.contains("leaders"))
+        let change = try discover(fixture.progress(.init()))
+        try fixture.submit(change)
+        #expect(try fixture.topic().state.phase == .logTruncation)
+    }
+
+    @Test func `an unprotected topic is a problem until the mirror copies that topic`() throws {
+        var fixture = try started()
+        try fixture.submit(fixture.cut(at: 10))
+        try fixture.submit(fixture.planner().record(unprotected: ["credits"]))
+        let described = try fixture.planner().describe(fixture.progress(.init()), localTime: 1)
+        #expect(described.problems.joined().contains("credits is selected but not protected"))
+        #expect(!described.isExactlyOnce)
+        try fixture.discover("credits")
+        #expect(try fixture.planner().unprotectedTopics.isEmpty)
     }
 
     @Test func `group offsets are filtered, and limited to the cut`() throws {
@@ -161,7 +219,8 @@ struct MirrorPlannerTests {
         try fixture.submit(
             fixture.planner().advance(fixture.progress(.init(sharedEndOffset: 38, isAligned: true)))
         )
-        #expect(failure { try fixture.start(origin, existingEnd: 60) }.contains("newer data"))
+        let plan = try fixture.planStart(origin, existingEnd: 60, sourceEnd: 38, isConfirmed: false)
+        #expect(!plan.isFailback && plan.rejection?.contains("Only this cluster") == true)
     }
 
     @Test
@@ -245,7 +304,7 @@ struct MirrorPlannerTests {
         throws
     {
         var fixture = try started()
-        var (topic, change) = (try fixture.topic(), try #require(try fixture.cut(at: 10)))
+        var (topic, change) = (try fixture.topic(), try fixture.cut(at: 10))
         topic.state.partitions[0].endOffset = -5
         change.topics[0].state = topic.state.encoded()
         #expect(failure { try fixture.submit(change) }.contains("is invalid"))

@@ -161,10 +161,9 @@ struct PartitionCopyTests {
         #expect((copy.failure != nil) == fails)
     }
 
-    @Test func `a compacted gap invalidates the current attempt to find a cut`() throws {
+    @Test func `a compacted gap invalidates the pending attempts to find a cut`() throws {
         var copy = try copy(after: batch(at: 4))
         try feed(&copy, batch(at: 4), end: 5)
-        copy.beginAttempt()
         let generation = copy.generation
         try feed(&copy, batch(at: 5), end: 6)
         #expect(copy.generation == generation)
@@ -181,5 +180,29 @@ struct PartitionCopyTests {
         #expect(copy.caughtUpTime == 0)
         try feed(&copy, batch(at: 5), end: 9, at: 200)
         #expect(copy.caughtUpTime == 100)
+    }
+
+    @Test func `the caught-up time of a lagging copy advances with each earlier high watermark`()
+        throws
+    {
+        var copy = try copy(after: batch(at: 4))
+        try feed(&copy, batch(at: 4), end: 7, at: 1_000)
+        try feed(&copy, batch(at: 5), end: 8, at: 2_000)
+        #expect(!copy.isLagMeasured)
+        try feed(&copy, batch(at: 6), end: 20, at: 3_000)
+        try feed(&copy, batch(at: 7), end: 30, at: 4_000)
+        #expect(copy.isLagMeasured && copy.caughtUpTime == 2_000)
+    }
+
+    @Test func `a copy keeps a finished transaction until a cut has passed its marker`() throws {
+        var copy = try copy(after: batch(at: 4))
+        let marker = RecordBatchBuilder.endTransaction(
+            EndTransactionMarker(isCommit: true, coordinatorEpoch: 0), producerID: 7,
+            producerEpoch: 0, timestamp: 1, offset: 6, leaderEpoch: 3)
+        try feed(&copy, batch(at: 4), batch(at: 5, producer: 7), marker, end: 7)
+        copy.forgetRuns(endingBelow: 6)
+        #expect(copy.runs.map(\.markerOffset) == [6])
+        copy.forgetRuns(endingBelow: 7)
+        #expect(copy.runs.isEmpty)
     }
 }

@@ -20,7 +20,7 @@ class Consistency(MirrorTestCase):
 
     def mirror(self, topics):
         mirror = self.start_mirror(self.source, self.destination, topics)
-        self.addCleanup(mirror.tool, "--stop", "--topics", ".*", check=False)
+        self.addCleanup(mirror.tool, "--stop", "--topics", ".*", "--exact", check=False)
         return mirror
 
     def configure(self, topic, config):
@@ -141,7 +141,7 @@ class Consistency(MirrorTestCase):
         self.admin(self.source, "reassign-partitions", "--execute", "--reassignment-json-file", plan)
         self.until("the reassignment", lambda: self.source.leader("state", 0) == other)
 
-        back = self.start_mirror(self.destination, self.source, "state", mirror_groups_exclude="local")
+        back = self.fail_back(self.destination, self.source, "state", mirror_groups_exclude="local")
         back.tool("--switch", "--topics", "state")
         self.assertEqual(read(self.source, "state"), [(0, b"key", b"shared")])
         self.assertEqual([committed(self.source, group) for group in ("divergent", "local")], [[0], [1]])

@@ -25,7 +25,7 @@ class Copying(MirrorTestCase):
     def mirror(self, topics, **properties):
         """Starts a mirror, which stops using the processor when the test ends."""
         mirror = self.start_mirror(self.source, self.destination, topics, **properties)
-        self.addCleanup(mirror.tool, "--stop", "--topics", ".*", check=False)
+        self.addCleanup(mirror.tool, "--stop", "--topics", ".*", "--exact", check=False)
         return mirror
 
     def configs(self, cluster, topic):
@@ -167,7 +167,7 @@ class Copying(MirrorTestCase):
         self.assertIsNone(write(self.source, "moving", ["y" * 1000]))
         self.assertEqual([record[2][:1] for record in read(self.source, "moving")][-2:], [b"x", b"y"])
         self.assertIn("max.message.bytes=500000", self.configs(self.source, "moving"))
-        self.assertIn("newer data", back.error_of("--start", "--topics", "moving"))
+        self.assertIn("read-only in the source", back.error_of("--start", "--topics", "moving"))
 
     def test_a_switch_that_times_out_makes_the_source_writable_again(self):
         self.source.create_topic("blocked", 1, max_message_bytes=400000)

@@ -58,7 +58,7 @@ class Failover(MirrorTestCase):
         self.assertIn("Nothing has changed", mirror.tool("--stop", "--topics", ".*", "--dry-run").stdout)
         self.assertEqual(mirror.topic("ledger")["state"], "MIRRORING")
         commit(destination, ["uncommitted-reader"], "audit", [1_000_000])
-        self.assertIn("The topics are writable", mirror.tool("--stop", "--topics", ".*").stdout)
+        self.assertIn("The topics are writable", mirror.tool("--stop", "--topics", ".*", "--exact").stdout)
         self.assertEqual(committed(destination, "uncommitted-reader"), mirror.cut("audit"))
         for partition, records in enumerate(seen):
             self.assertEqual(read(destination, "ledger", partition)[: len(records)], records)
@@ -72,7 +72,7 @@ class Failover(MirrorTestCase):
         # The former source has further records of its own, and a transaction that is still open.
         self.restart(source.nodes[1])
         kept = os.stat(os.path.join(set_aside.data(source.nodes[1]), "ledger-0", "0" * 20 + ".log")).st_ino
-        back = self.start_mirror(destination, source, "ledger,audit")
+        back = self.fail_back(destination, source, "ledger,audit")
         self.until("the failback", lambda: self.logs(source.nodes[1]) == self.logs(present))
         self.assertEqual(
             os.stat(os.path.join(set_aside.data(source.nodes[1]), "ledger-0", "0" * 20 + ".log")).st_ino, kept
@@ -106,7 +106,7 @@ class Failover(MirrorTestCase):
         self.assertIn("lost or rewritten records", self.wait_for_failure(mirror, "orders"))
         mirror.tool("--stop", "--topics", "orders")
         write(destination, "orders", ["e"])
-        self.wait_for_cut(self.start_mirror(destination, source, "orders"), "orders", [5])
+        self.wait_for_cut(self.fail_back(destination, source, "orders"), "orders", [5])
         for cluster in (source, destination):
             self.assertEqual(b"".join(record[2] for record in read(cluster, "orders")), b"abcde")
 

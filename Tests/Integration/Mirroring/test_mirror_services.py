@@ -16,23 +16,24 @@ class Services(MirrorTestCase):
             cls.enterClassContext(new_cluster(number, **SHARE_STATE)).start(LIMIT) for number in (0, 1)
         )
 
-    def fail_back(self, topic):
-        self.start_mirror(self.destination, self.source, topic).tool("--switch", "--topics", topic)
+    def move_back(self, topic):
+        self.fail_back(self.destination, self.source, topic).tool("--switch", "--topics", topic)
 
-    def test_the_registries_of_both_clusters_discard_the_schemas_beyond_the_cut(self):
+    def test_the_registries_discard_the_schemas_that_a_failback_or_a_resumed_mirror_sets_aside(self):
         shared, lost, new = (record_schema("Order", name) for name in ("shared", "lost", "new"))
         with Registry(self.source) as first:
             first.register("shared", shared)
-            mirror = self.start_mirror(self.source, self.destination, "_schemas", mirror_cut_interval_ms=3600000)
+            mirror = self.start_mirror(self.source, self.destination, "_schemas")
             self.until("the cut", lambda: mirror.cut("_schemas"))
             with Registry(self.destination, 2) as second:
-                lost_id = first.register("lost", lost)
-                self.until("the copy", lambda: mirror.topic("_schemas")["partitions"][0]["offsetsBeyondCut"])
-                # This request starts a read up to an offset that the failover removes.
-                self.assertEqual(second.ok("GET", "/subjects"), ["shared"])
                 mirror.tool("--stop", "--topics", "_schemas")
+                second.register("drill", new)
+                mirror.tool("--start", "--topics", "_schemas", "--yes")
+                self.until("the removal of the schema", lambda: second.ok("GET", "/subjects") == ["shared"])
+                mirror.tool("--stop", "--topics", "_schemas")
+                lost_id = first.register("lost", lost)
                 self.assertEqual(second.register("new", new), lost_id)
-            self.fail_back("_schemas")
+            self.move_back("_schemas")
             self.until("the new schema", lambda: '"new"' in first.ok("GET", f"/schemas/ids/{lost_id}")["schema"])
             self.assertEqual(first.ok("GET", "/subjects"), ["new", "shared"])
             self.assertGreater(first.register("lost", lost), lost_id)
@@ -52,6 +53,6 @@ class Services(MirrorTestCase):
         write(self.source, "jobs", ["divergent"])
         self.assertEqual(consume(2), ["shared", "divergent"])
         write(self.destination, "jobs", ["new"])
-        self.fail_back("jobs")
+        self.move_back("jobs")
         write(self.source, "jobs", ["last"])
         self.assertEqual(consume(1), ["new"])

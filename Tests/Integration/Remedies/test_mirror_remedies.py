@@ -3,8 +3,11 @@
 import json
 import os
 
+from confluent_kafka import Consumer
+
 from support.cluster import run
 from support.console.console_client import ConsoleClient
+from support.console.console_data import client_settings, commit
 from support.monitoring.metrics_page import parse, select
 from support.remedies import RECORDS, TIMEOUT, RemedyCase, ends, poll
 from support.storage.mirrors import Mirror, new_cluster, write
@@ -116,6 +119,13 @@ class Mirrors(RemedyCase):
         self.follow("raise mirror.replication", by=check_views_and_raise_throttle, MIRROR_FILE=self.mirror.file)
         self.wait_for_cut(len(RECORDS) + 3)
 
+    @ends("mirror-diverged")
+    def test_a_source_that_takes_writes_after_a_failover_is_mirrored_again(self):
+        self.mirror.tool("--stop", "--topics", self.topic)
+        write(self.source, self.topic, [b"new"])
+        self.follow("mirror it again")
+        self.wait_for_cut(len(RECORDS) + 1)
+
     @ends("mirror-paused")
     def test_a_paused_topic_is_resumed(self):
         self.mirror.tool("--pause", "--topics", self.topic)
@@ -124,10 +134,20 @@ class Mirrors(RemedyCase):
         self.follow("resume the paused")
         self.wait_for_cut(len(RECORDS) + 1)
 
-    @ends("mirror-limitation")
-    def test_a_topic_that_exists_in_both_clusters_is_mirrored_once_it_is_started(self):
+    @ends("mirror-stalled")
+    def test_a_selected_topic_with_other_data_in_this_cluster_is_mirrored_once_it_is_deleted_here(self):
         topic = f"{self.topic}-later"
-        for cluster in self.cluster, self.source:
-            cluster.create_topic(topic, 1)
-        found = self.follow("correct the cause", by=lambda: self.mirror.tool("--start", "--topics", topic))
-        self.assertIn("Start it with --start", found["mirror-limitation"]["evidence"])
+        self.cluster.create_topic(topic, 1)
+        write(self.cluster, topic, [b"local"])
+        self.source.create_topic(topic, 1)
+        found = self.follow("correct the cause", by=lambda: self.tool("topics", "--delete", "--topic", topic))
+        self.assertIn(f"Topic {topic} is", found["mirror-stalled"]["evidence"])
+
+    @ends("mirror-limitation")
+    def test_a_group_follows_the_source_again_when_its_members_leave_this_cluster(self):
+        member = Consumer(client_settings(self.cluster, group_id=self.topic, auto_offset_reset="earliest"))
+        member.subscribe([self.topic])
+        poll(lambda: member.poll(0.1) is not None, member.assignment)
+        commit(self.source, [self.topic], self.topic, [1])
+        found = self.follow("correct the cause", by=member.close)
+        self.assertIn("has members in this cluster", found["mirror-limitation"]["evidence"])

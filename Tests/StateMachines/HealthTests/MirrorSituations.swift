@@ -17,6 +17,10 @@ extension Situation {
         Situation("an incomplete failover", "error mirror-failed") {
             $0.addMirror(.stopped, failure: "x")
         },
+        Situation("a former source that takes writes", "warning mirror-diverged") {
+            $0.addMirror(.stopped)
+            $0[node: 2].mirrors[0].progress?.divergedTopics = ["t"]
+        },
         Situation("a mirror with a problem", "warning mirror-stalled") {
             $0.addMirror(problems: ["x"])
         },

@@ -9,65 +9,58 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// The driver of one `CutAttempt`. It reads the source's high watermarks several times (each reading is a sweep), and
-/// waits until the destination's leaders have copied the records up to the last sweep.
+/// The driver of one round's search for new cuts. It adds an attempt to the coordinator's `CutHistory`, waits briefly
+/// for the copies, and runs a `CutSelection`. An attempt that a copy has not reached stays in the history for a later
+/// round.
 final class CutSearch {
     struct Outcome {
-        let cut: CutAttempt.Cut
-        let offsets: CutOffsets
-        /// A time before the first sweep.
-        let time: Timestamp
+        let cut: MirrorCut
+        /// The reason why some topics have no new cut, or nil.
+        let problem: BackupError?
     }
 
     /// The pause before further sweeps, and before the next requests to the leaders.
     private static let pause = Duration.milliseconds(20)
-    /// The attempt is abandoned if the slowest partition makes no progress for this time.
-    private static let stallTimeout = Duration.seconds(2)
-    /// The maximum time that a search for a cut waits for lagging partitions, even if they are catching up.
-    private static let waitTimeout = Duration.minutes(5)
+    /// The longest time for which a round waits for the copies, or takes further sweeps, after its first attempt. The
+    /// time is short, because the topics that are ready get their cuts only when the round ends.
+    private static let waitTimeout = Duration.seconds(1)
+    /// The time for which the attempts use `OverlappingSweeps` after a round has ended with an undecided cut.
+    private static let overlapDuration = Duration.seconds(60)
 
-    private let topics: [MirroredTopic]
+    private let coordinator: MirrorCoordinator
     private let planner: MirrorPlanner
     private let topology: ClusterTopology
-    private let source: SourceCluster
-    private let manager: MirrorManager
+    /// The topics that have not failed over.
+    private let topics: [MirroredTopic]
     /// The reader of `__consumer_offsets`, or nil if the offsets come from the group coordinators.
     private let reader: OffsetsReader?
     private var completion: ((Result<Outcome, BackupError>) -> Void)?
-    private var attempt = CutAttempt([:])
+    /// The latest reports of the destination's leaders.
+    private var reports: MirrorProgress
     private var fetchedOffsets: [GroupPartition: GroupOffset] = [:]
-    private var time = Timestamp.none
-    private var deadline = Instant.distantFuture
-    /// The partition for which the attempt waits, its reported end, and the time since which that end is unchanged.
-    private var slowest: (partition: TopicPartition, end: Int64, since: Instant)?
+    private var logStarts: [TopicPartition: Offset] = [:]
+    /// The first failure to read a partition of the source. The other partitions can still get their cuts.
+    private var sourceFailure: BackupError?
+    private var deadline: Instant?
 
+    /// - Parameter reports: The leaders' reports at the start of the round.
     init(
-        of topics: [MirroredTopic], _ planner: MirrorPlanner, in topology: ClusterTopology,
-        clients: (source: SourceCluster, reader: OffsetsReader, manager: MirrorManager)
+        for coordinator: MirrorCoordinator, _ planner: MirrorPlanner, in topology: ClusterTopology,
+        reports: MirrorProgress
     ) {
-        (self.topics, self.planner, self.topology) = (topics, planner, topology)
-        (source, manager) = (clients.source, clients.manager)
-        reader = clients.reader.isReading ? clients.reader : nil
+        (self.coordinator, self.planner) = (coordinator, planner)
+        (self.topology, self.reports) = (topology, reports)
+        topics = planner.mirror.topics.filter { !$0.state.phase.isDetached }
+        reader = coordinator.reader.isReading ? coordinator.reader : nil
     }
 
-    private var loop: any EventLoop { manager.context.loop }
+    private var loop: any EventLoop { coordinator.loop }
+    private var source: SourceCluster { coordinator.source }
+    private var copying: [MirroredTopic] { topics.filter(\.state.phase.isCopying) }
 
-    /// Runs the attempt.
-    ///
-    /// - Parameter progress: The leaders' responses to the query that began the attempt.
-    func run(from progress: MirrorProgress, then: @escaping (Result<Outcome, BackupError>) -> Void)
-    {
+    func run(then: @escaping (Result<Outcome, BackupError>) -> Void) {
         completion = then
-        if let partition = reader?.beginAttempt() { return fail(partition, progress) }
-        guard let initial = collect(progress) else { return }
-        attempt = CutAttempt(initial)
-        if let partition = attempt.unverifiedPartition { return fail(partition, progress) }
-        if let partition = attempt.partitions.first(where: {
-            topology.partitions[$0]?.leader ?? BrokerID.none == BrokerID.none
-        }) {
-            return fail("Partition \(partition) has no leader in the source.")
-        }
-        deadline = loop.now + Self.waitTimeout
+        if let partition = reader?.findLaggingPartition() { return fail(notCopied(partition)) }
         guard reader == nil else { return readLogStarts() }
         source.groupOffsets(in: topology) { [self] result in
             guard let offsets = result.value else { return fail(result.error) }
@@ -76,106 +69,176 @@ final class CutSearch {
         }
     }
 
-    /// Returns the progress of every partition. Ends the attempt, and returns nil, if a leader has not reported.
-    private func collect(_ progress: MirrorProgress) -> [TopicPartition: CutAttempt.Progress]? {
+    /// Returns the progress of the partitions whose leaders have reported, and of `__consumer_offsets`.
+    private func collectProgress() -> [TopicPartition: CopyProgress] {
         var all = reader?.progress ?? [:]
         for topic in topics {
             for (index, partition) in topic.partitionNames.enumerated() {
-                guard let report = progress[topic.id, index] else {
-                    fail("Partition \(partition) has no leader in this cluster that responds.")
-                    return nil
-                }
-                all[partition] = CutAttempt.Progress(report)
+                all[partition] = reports[topic.id, index].map(CopyProgress.init)
             }
         }
         return all
     }
 
+    private func hasLeader(_ partition: TopicPartition) -> Bool {
+        topology.partitions[partition]?.leader ?? BrokerID.none != BrokerID.none
+    }
+
+    // MARK: Attempts
+
     private func readLogStarts() {
-        let stored = attempt.partitions.filter { $0.topic != TopicSelection.offsetsTopic }
-        source.offsets(.earliest, of: stored, in: topology) { [self] starts in
-            guard starts.failure == nil else { return fail(starts.failure) }
-            (attempt.logStarts, time) = (starts.values, loop.wallTime)
-            sweep()
+        let partitions = copying.flatMap(\.partitionNames).filter(hasLeader)
+        source.offsets(.earliest, of: partitions, in: topology) { [self] starts in
+            (logStarts, sourceFailure) = (starts.values, starts.failure)
+            beginAttempt(settled: [])
         }
     }
 
-    private func sweep() {
-        source.offsets(.latest, of: attempt.partitions, in: topology) { [self] ends in
-            guard ends.failure == nil else { return fail(ends.failure) }
-            attempt.receive(sweep: ends.values)
-            guard attempt.sweepCount % SweepHistory.sweepsPerSearch == 0 else {
-                return listProducers()
+    private func beginAttempt(settled: Set<ProducerID>) {
+        let attempt = CutAttempt(
+            time: loop.wallTime, sourcePartitions: Set(topology.partitions.keys),
+            progress: collectProgress(),
+            groupOffsets: reader?.groupOffsets ?? .fetched(fetchedOffsets), logStarts: logStarts)
+        // The first attempt of a round overlaps even on a short link, because that attempt measures the round trips.
+        let isUseful =
+            deadline == nil || coordinator.roundTrips.shortest >= OverlappingSweeps.roundTripMin
+        guard isUseful, loop.now < coordinator.overlapEndTime else {
+            return sweep(attempt, settled: settled)
+        }
+        let partitions = attempt.partitions.filter(hasLeader)
+        OverlappingSweepReader(of: partitions, in: topology, for: coordinator).run {
+            [self] readings, failure in
+            var attempt = attempt
+            for sweep in readings.orderedSweeps(shortestRoundTrip: coordinator.roundTrips.shortest)
+            {
+                attempt.receive(sweep: sweep.highWatermarks, settled: sweep.settled)
             }
-            source.confirm(topology) { [self] in $0.error == nil ? queryLeaders() : fail($0.error) }
+            sourceFailure = sourceFailure ?? failure
+            // If the delays have varied too much, the attempt continues with consecutive sweeps.
+            continueSweeps(of: attempt)
         }
     }
 
-    private func listProducers() {
-        source.settledProducers(in: topology) { [self] in
-            attempt.receive(settled: $0)
-            sweep()
+    private func sweep(_ attempt: CutAttempt, settled: Set<ProducerID>) {
+        source.offsets(.latest, of: attempt.partitions.filter(hasLeader), in: topology) {
+            [self] ends in
+            var attempt = attempt
+            attempt.receive(sweep: ends.values, settled: settled)
+            sourceFailure = sourceFailure ?? ends.failure
+            continueSweeps(of: attempt)
         }
     }
+
+    private func continueSweeps(of attempt: CutAttempt) {
+        guard attempt.sweepCount < SweepHistory.sweepsPerSearch else { return finish(attempt) }
+        source.settledProducers(in: topology) { [self] in sweep(attempt, settled: $0) }
+    }
+
+    /// Adds an attempt to the history, once all brokers have confirmed that its sweeps have read the current leaders.
+    private func finish(_ attempt: CutAttempt) {
+        source.confirm(topology) { [self] result in
+            guard result.error == nil else { return fail(result.error) }
+            coordinator.history.append(attempt, topics: copying, progress: collectProgress())
+            reader?.forgetRuns(before: coordinator.history)
+            deadline = deadline ?? loop.now + Self.waitTimeout
+            queryLeaders()
+        }
+    }
+
+    // MARK: Selection
 
     private func queryLeaders() {
-        let name = planner.mirror.name
+        let (name, manager) = (planner.mirror.name, coordinator.manager)
         guard manager.context.image.revision(ofMirror: name) == planner.mirror.revision else {
-            return fail("The mirror has changed during the search.")
+            return fail(BackupError("The mirror has changed during the search."))
         }
-        manager.queryProgress(ClusterMirrorQuery(mirrorName: name, includesRuns: true)) {
-            [self] progress in
-            guard let all = collect(progress) else { return }
-            switch attempt.search(all) {
-            case .found(let cut):
-                let offsets =
-                    reader?.offsets(of: cut)
-                    ?? CutOffsets(fetchedOffsets, isExact: fetchedOffsets.isEmpty)
-                completion.take()?(.success(Outcome(cut: cut, offsets: offsets, time: time)))
-            case .invalid(let partition): fail(partition, progress)
-            case .behind(let partition): wait(for: partition, at: all[partition], progress)
-            case .undecided where attempt.sweepCount < SweepHistory.sweepsMax:
-                loop.scheduleTimer(at: loop.now + Self.pause) { [self] in listProducers() }
-            case .undecided(let partition, let producer):
-                fail(
-                    "The transaction of producer \(producer.rawValue) in \(partition) cannot be placed "
-                        + "before or after a cut. If the producer commits without a pause, raise its commit "
-                        + "interval above three round trips of the link, or use transaction version 2 "
-                        + "(Kafka 4). Otherwise, grant DESCRIBE on all transactional IDs in the source, "
-                        + "and run `martlet transactions find-hanging` there.")
+        manager.queryProgress(ClusterMirrorQuery(mirrorName: name, includesTransactions: true)) {
+            [self] in
+            reports = $0
+            let selection = select()
+            if selection.isCatchingUp, hasTimeLeft {
+                loop.scheduleTimer(at: loop.now + Self.pause) { [self] in queryLeaders() }
+            } else {
+                describeProducers(for: selection)
             }
         }
     }
 
-    /// Polls the leaders again, or fails the attempt if the lagging `partition` has stalled. The progress of a topic
-    /// that is not part of the cuts yet is ignored, so that this topic delays the cut of the other topics by at most
-    /// `stallTimeout`.
-    private func wait(
-        for partition: TopicPartition, at current: CutAttempt.Progress?, _ progress: MirrorProgress
-    ) {
-        let isJoining =
-            topics.contains { $0.name == partition.topic && !$0.state.isInCut }
-            && topics.contains(where: \.state.isInCut)
-        let end = isJoining ? 0 : current?.committedEnd.rawValue ?? 0
-        if slowest?.partition != partition || slowest?.end != end {
-            slowest = (partition, end, loop.now)
-        }
-        guard let since = slowest?.since, loop.now - since < Self.stallTimeout, loop.now < deadline
-        else {
-            return fail(partition, progress)
-        }
-        loop.scheduleTimer(at: loop.now + Self.pause) { [self] in queryLeaders() }
+    private var hasTimeLeft: Bool { deadline.map { loop.now < $0 } ?? true }
+
+    private func select() -> CutSelection {
+        CutSelection(
+            from: coordinator.history, topics: topics, progress: collectProgress(), now: loop.now)
     }
 
-    private func fail(_ partition: TopicPartition, _ progress: MirrorProgress) {
-        let report = topics.first { $0.name == partition.topic }.flatMap {
-            progress[$0.id, Int(partition.partition)]
+    /// Reads the producers of the partitions whose copies are behind, because a transaction may connect these
+    /// partitions to the other partitions.
+    private func describeProducers(for selection: CutSelection) {
+        let partitions = selection.partitionsToDescribe
+        guard !partitions.isEmpty else { return conclude(selection) }
+        source.transactionalProducers(in: partitions.filter(hasLeader), of: topology) {
+            [self] found in
+            coordinator.history.receive(producers: found.values, of: partitions, now: loop.now)
+            sourceFailure = sourceFailure ?? found.failure
+            conclude(select())
         }
-        let cause = report?.problem ?? reader?.problem(of: partition) ?? ""
-        fail("Partition \(partition) has not been copied up to the source's end. \(cause)")
     }
 
-    private func fail(_ message: String) { fail(BackupError(message)) }
+    private func conclude(_ selection: CutSelection) {
+        let isUndecided = selection.obstacles.contains {
+            if case .undecided = $0 { true } else { false }
+        }
+        if isUndecided, hasTimeLeft {
+            loop.scheduleTimer(at: loop.now + Self.pause) { [self] in
+                source.settledProducers(in: topology) { [self] in beginAttempt(settled: $0) }
+            }
+            return
+        }
+        if isUndecided { coordinator.overlapEndTime = loop.now + Self.overlapDuration }
+        let problem =
+            selection.obstacles.first.map(explanation) ?? reader?.unreadablePartition.map(notCopied)
+        completion.take()?(.success(Outcome(cut: selection.makeCut(), problem: problem)))
+    }
+
+    // MARK: Failures
+
+    private func explanation(of obstacle: CutSelection.Obstacle) -> BackupError {
+        switch obstacle {
+        case .behind(let partition), .invalid(let partition): notCopied(partition)
+        case .belowStoredCut(let partition):
+            BackupError("The source's high watermark of \(partition) is below the previous cut.")
+        case .notCopied(let topic): BackupError(MirrorPlanner.explanation(ofNotCopied: topic))
+        case .unknownProducers(let partition):
+            BackupError(
+                "A transaction may have written to partition \(partition), whose producers cannot be read "
+                    + "in the source. \(sourceFailure?.description ?? "The partition has no leader.")"
+            )
+        case .undecided(let partition, let producer):
+            BackupError(
+                "The transaction of producer \(producer.rawValue) in \(partition) cannot be placed "
+                    + "before or after a cut. If the producer commits without a pause, raise its commit "
+                    + "interval to 100 ms or more, or use transaction version 2 "
+                    + "(Kafka 4). Otherwise, grant DESCRIBE on all transactional IDs in the source, "
+                    + "and run `martlet transactions find-hanging` there.")
+        }
+    }
+
+    private func notCopied(_ partition: TopicPartition) -> BackupError {
+        guard hasLeader(partition) else {
+            return BackupError("Partition \(partition) has no leader in the source.")
+        }
+        var cause = reader?.problem(of: partition) ?? ""
+        if let topic = topics.first(where: { $0.name == partition.topic }) {
+            guard let report = reports[topic.id, Int(partition.partition)] else {
+                return BackupError(
+                    "Partition \(partition) has no leader in this cluster that responds.")
+            }
+            cause = report.problem
+        }
+        if cause.isEmpty { cause = sourceFailure?.description ?? "" }
+        return BackupError(
+            "Partition \(partition) has not been copied up to the source's end. \(cause)")
+    }
 
     private func fail(_ error: BackupError?) {
         completion.take()?(.failure(error ?? BackupError("The source has not responded.")))

@@ -17,7 +17,8 @@ extension MirrorCoordinator {
         var refreshTime = Instant.zero
         /// The phases of the topics at the latest comparison. A topic that has changed its phase is compared at once.
         var phases: [MirrorPhase] = []
-        /// The new topics that could not be created, with the causes. The next refresh tries these topics again.
+        /// The selected topics that could not be created or adopted, with the causes. The next refresh tries these
+        /// topics again.
         var refusedTopics: [Identifier: String] = [:]
         /// The config changes of the previous refresh. If the next refresh needs the same change again, the controller
         /// has rejected that change.
@@ -65,15 +66,14 @@ extension MirrorCoordinator {
         let topics = SourceTopic.all(in: topology)
         let phases = planner.mirror.topics.map(\.state.phase)
         let isDue = loop.now >= following.refreshTime || phases != following.phases
-        let unknown = Set(topics.keys).subtracting(planner.mirror.topics.map(\.name))
-            .filter(settings.selects(topic:)).sorted()
-        let new = unknown.filter {
-            planner.image.topicID(named: $0) == nil && (isDue || following.refusedTopics[$0] == nil)
-        }.prefix(Self.newTopicsMax)
+        let missing = planner.missingTopics(among: topics)
+        let new = Array(
+            missing.filter { isDue || following.refusedTopics[$0] == nil }.prefix(Self.newTopicsMax)
+        )
         let compared =
             isDue ? planner.mirror.topics.filter(\.state.phase.isCopying).map(\.name) : []
-        inspect(compared.filter { topics[$0] != nil }, new: Array(new), in: topology) {
-            [self] result, unreadable in
+        inspect(compared.filter { topics[$0] != nil }, new: new, in: topology) {
+            [self] result, unreadable, progress in
             guard let found = result.value else { return then(result.map { _ in false }) }
             // A transaction may already have written to a new topic, so the next cut must wait for that topic.
             if let name = new.first(where: {
@@ -83,11 +83,8 @@ extension MirrorCoordinator {
                     .failure(BackupError("The configs of the new topic \(name) cannot be read.")))
             }
             var changes: [(change: ClusterMirrorChange, newTopic: Identifier?)] = []
-            if isDue {
-                beginRefresh(
-                    found, planner,
-                    existing: unknown.filter { planner.image.topicID(named: $0) != nil })
-            }
+            let refusedEarlier = Set(planner.unprotectedTopics).union(following.refusedTopics.keys)
+            if isDue { beginRefresh(found, planner) }
             if let change = planner.follow(topics, configs: found.configs) {
                 changes.append((change, nil))
             }
@@ -95,9 +92,15 @@ extension MirrorCoordinator {
                 following.refusedTopics[name] = "The source denies READ on the topic."
             }
             for name in new where !unreadable.contains(name) {
-                if let change = discover(name, topics[name], found, planner) {
+                if let change = discover(name, topics[name], found, planner, progress) {
                     changes.append((change, name))
                 }
+            }
+            let unprotected = missing.filter {
+                refusedEarlier.contains($0) || following.refusedTopics[$0] != nil
+            }
+            if let change = planner.record(unprotected: unprotected) {
+                changes.append((change, nil))
             }
             refreshPermissions(isDue: isDue, topology, found.configs, planner) { [self] aclChange in
                 if let aclChange { changes.append((aclChange, nil)) }
@@ -135,37 +138,43 @@ extension MirrorCoordinator {
     }
 
     /// Reads the configs of topics, and finds the new topics that the mirror may not read. Such a topic must not be
-    /// created, because it would stop the cuts.
+    /// created, because it would stop the cuts. `then` also receives the progress of the new topics that already exist
+    /// in this cluster.
     private func inspect(
         _ known: [Identifier], new: [Identifier], in topology: ClusterTopology,
         then:
-            @escaping (Result<SourceCluster.TopicConfigResults, BackupError>, [Identifier]) -> Void
+            @escaping (
+                Result<SourceCluster.TopicConfigResults, BackupError>, [Identifier], MirrorProgress
+            ) -> Void
     ) {
+        let noProgress = MirrorProgress([]) { _ in nil }
         source.unreadableTopics(among: new, in: topology) { [self] result in
-            switch result {
-            case .success(let unreadable): source.configs(of: known + new) { then($0, unreadable) }
-            case .failure(let error): then(.failure(error), [])
+            guard let unreadable = result.value else {
+                return then(result.map { _ in .init() }, [], noProgress)
+            }
+            source.configs(of: known + new) { [self] configs in
+                let existing = new.compactMap { manager.context.image.topicID(named: $0)?.uuid }
+                guard !existing.isEmpty else { return then(configs, unreadable, noProgress) }
+                manager.queryProgress(ClusterMirrorQuery(mirrorName: name, otherTopicIDs: existing))
+                {
+                    then(configs, unreadable, $0)
+                }
             }
         }
     }
 
-    private func beginRefresh(
-        _ found: SourceCluster.TopicConfigResults, _ planner: MirrorPlanner, existing: [Identifier]
-    ) {
+    private func beginRefresh(_ found: SourceCluster.TopicConfigResults, _ planner: MirrorPlanner) {
         let previous = following.configChanges
         following = Following(
             refreshTime: loop.now + settings.refreshInterval,
             phases: planner.mirror.topics.map(\.state.phase),
             refreshProblems: [found.problem].compactMap { $0 },
             isOffsetsTopicHidden: following.isOffsetsTopicHidden, reported: following.reported)
-        following.warnings = existing.map {
-            "Topic \($0) is not mirrored, because it already exists in this cluster. Start it with --start, or "
-                + "exclude it with --exclude."
-        }
         following.refreshProblems += planner.problems(withFencesOf: found.configs)
+        let mirrored = Set(planner.mirror.topics.map(\.name))
         for (name, configs) in found.configs.sorted(by: { $0.key < $1.key }) {
             let (changes, invalid) = planner.configChanges(of: name, to: configs)
-            guard planner.image.topicID(named: name) != nil else { continue }
+            guard mirrored.contains(name) else { continue }
             following.configChanges[name] = changes
             let rejected =
                 invalid + changes.filter { previous[name]?.contains($0) == true }.map(\.name)
@@ -178,7 +187,7 @@ extension MirrorCoordinator {
 
     private func discover(
         _ name: Identifier, _ topic: SourceTopic?, _ found: SourceCluster.TopicConfigResults,
-        _ planner: MirrorPlanner
+        _ planner: MirrorPlanner, _ progress: MirrorProgress
     ) -> ClusterMirrorChange? {
         guard let topic, let configs = found.configs[name] else {
             following.refusedTopics[name] = "The source denies DESCRIBE_CONFIGS on the topic."
@@ -187,7 +196,7 @@ extension MirrorCoordinator {
         do {
             return try planner.discover(
                 .init(name, topic, configs),
-                isNew: !knownTopicIDs.contains(topic.id) || topic.id == .zero,
+                isNew: !knownTopicIDs.contains(topic.id) || topic.id == .zero, progress: progress,
                 defaultReplicationFactor: manager.context.brokerSettings.int(
                     "default.replication.factor"),
                 now: loop.wallTime)

@@ -21,9 +21,13 @@ extension MirrorCoordinator {
             broker: context.brokerSettings)
         let progress = MirrorProgress([own] + latestReports) { image.partition($0)?.leaderEpoch }
         var described = planner.describe(progress, localTime: loop.wallTime, listsFailures: false)
+        // The divergence has its own finding.
+        described.problems.removeAll { $0 == divergenceProblem }
         // After a complete failover, the problems of the coordinator's last round no longer matter.
-        guard planner.isFinished else { return .init(described, sourceFailure: sourceProblem) }
-        (described.problems, described.warnings) = ([], [])
-        return .init(described, sourceFailure: nil)
+        if planner.isFinished { (described.problems, described.warnings) = ([], []) }
+        var result = MirrorObservation.Progress(
+            described, sourceFailure: planner.isFinished ? nil : sourceProblem)
+        result.divergedTopics = divergedTopics
+        return result
     }
 }

@@ -14,8 +14,9 @@ internal import Telemetry
 /// The coordinator of one mirror, which runs on one broker (decision 0380). The coordinator needs no persistent state
 /// of its own, because it stores every decision in the cluster metadata.
 ///
-/// Two loops run independently. The first loop moves topics to their next phase, and works without the source. The
-/// second loop works in rounds: a round follows the source's changes, and then searches for a cut.
+/// Three loops run independently. The first loop moves topics to their next phase, and works without the source. The
+/// second loop works in rounds: a round follows the source's changes, and then searches for a cut. The third loop
+/// compares the topics that have failed over with their former source.
 final class MirrorCoordinator {
     private static let idleInterval = Duration.milliseconds(500)
     /// The interval while a topic fails over or fails back, and the pause after a change.
@@ -30,15 +31,19 @@ final class MirrorCoordinator {
     let reader: OffsetsReader
     /// The state of the copy of the source's topic list, configs and ACLs.
     var following = Following()
-    /// The time since which each topic has waited to join the cuts.
-    var joiningSince: [TopicID: Instant] = [:]
+    var history = CutHistory()
+    /// The time until which the attempts use `OverlappingSweeps`, because consecutive sweeps have not decided a cut.
+    var overlapEndTime = Instant.zero
+    var roundTrips = OverlappingSweeps.RoundTrips()
     /// The IDs of the source's topics in the latest round that went on to search for a cut. When the mirror discovers a
     /// topic, the topic counts as newer than the newest cut only if this set lacks its ID.
     var knownTopicIDs: Set<TopicID> = []
+    /// The result of the latest comparison with the former source. See `divergedTopics`.
+    var comparedDivergence: [Identifier] = []
     var switchProgress = SwitchProgress()
     /// The earliest time at which a round without a cut advances the log start offsets, or nil while cuts succeed.
     var logStartTime: Instant?
-    /// The time of the latest cut that was not stored, because it was equal to the stored cut.
+    /// The time of the newest cut. The metadata has an earlier time if that cut was equal to the stored cut.
     var confirmedCutTime = Timestamp.none
     /// The reason why a switch has not finished with the latest cut.
     var switchProblem: String?
@@ -80,7 +85,9 @@ final class MirrorCoordinator {
 
     func start(reachesSource: Bool) {
         advance()
-        if reachesSource { runRound() }
+        guard reachesSource else { return }
+        runRound()
+        watchFormerSource()
     }
 
     func close() {
@@ -97,14 +104,15 @@ final class MirrorCoordinator {
             following.reported.problems
             + [fenceProblem ?? switchProblem, failoverProblem, unfencing.problem].compactMap { $0 }
         if let roundFailure, loop.now - roundFailure.since >= Self.failureGracePeriod {
-            problems.append("No new cut can be taken. \(roundFailure.cause)")
+            problems.append("Some topics get no new cut. \(roundFailure.cause)")
         }
+        if let divergenceProblem { problems.append(divergenceProblem) }
         report.problems += problems.map { $0.truncated(toBytes: 2_000) }
         report.warnings += following.reported.warnings.map { $0.truncated(toBytes: 2_000) }
     }
 
     /// Returns the planner for this broker's metadata, or nil until that metadata has the coordinator's latest change.
-    private func currentPlanner() -> MirrorPlanner? {
+    func currentPlanner() -> MirrorPlanner? {
         let context = manager.context
         guard context.image.revision(ofMirror: name) ?? -1 >= submittedRevision else { return nil }
         return context.image.clusterMirror(name).map {
@@ -114,7 +122,7 @@ final class MirrorCoordinator {
         }
     }
 
-    private func schedule(after delay: Duration, _ step: @escaping (MirrorCoordinator) -> Void) {
+    func schedule(after delay: Duration, _ step: @escaping (MirrorCoordinator) -> Void) {
         loop.scheduleTimer(at: loop.now + delay) { [weak self] in
             if let self, !isClosed, !manager.context.isClosed { step(self) }
         }
@@ -221,6 +229,7 @@ final class MirrorCoordinator {
         let mustUnfence = !planner.topicsToUnfence.isEmpty
         guard needsSource || mustUnfence || !mirror.definition.includedTopics.isEmpty else {
             (roundFailure, sourceFailure, following) = (nil, nil, Following())
+            history = CutHistory()
             reader.follow(nil)
             return schedule(after: Self.idleInterval) { $0.runRound() }
         }
@@ -236,14 +245,14 @@ final class MirrorCoordinator {
                         error?.description,
                         loop.now + (error == nil ? .zero : settings.refreshInterval)
                     )
-                    schedule(after: .zero) { $0.runRound() }
+                    repeatRound()
                 }
             }
             reader.follow(needsSource ? topology : nil)
             follow(topology, planner) { [self] result in
                 switch result {
                 case .failure(let error): finishRound(from: start, error)
-                case .success(true): schedule(after: .zero) { $0.runRound() }
+                case .success(true): repeatRound()
                 case .success(false):
                     knownTopicIDs = Set(topology.partitions.values.map(\.topicID))
                     takeCut(in: topology, planner) { [self] in finishRound(from: start, $0) }
@@ -251,6 +260,9 @@ final class MirrorCoordinator {
             }
         }
     }
+
+    /// Ends a round that has changed the mirror, and starts the next round with the new metadata.
+    func repeatRound() { schedule(after: .zero) { $0.runRound() } }
 
     private func finishRound(from start: Instant, _ error: BackupError?) {
         guard !isClosed else { return }

@@ -14,7 +14,7 @@ final class OffsetsReader {
         var problem: String?
         var retryTime = Instant.zero
         private(set) var isDenied = false
-        private var hasCaughtUp = false
+        private(set) var hasCaughtUp = false
         private let loop: any EventLoop
 
         init(_ partition: TopicPartition, topicID: TopicID, loop: any EventLoop, seed: UInt64) {
@@ -48,9 +48,6 @@ final class OffsetsReader {
         func accessDenied() { (isDenied, retryTime) = (true, loop.now + Self.deniedBackoff) }
     }
 
-    /// The maximum lag of the reader at which an attempt to find a cut may begin.
-    private static let lagMax = Duration.seconds(2)
-
     private let fetcher: SourceFetcher
     private let loop: any EventLoop
     private let entropy: any RandomSource
@@ -58,6 +55,8 @@ final class OffsetsReader {
     /// The time that each partition's `caughtUpTime` must reach before the next attempt, or nil if no partition lags.
     /// The time stays fixed during the wait, so that a reader with a constant lag also reaches it.
     private var requiredTime: Timestamp?
+    /// The time since which each partition's fetches have failed.
+    private var failingSince: [TopicPartition: Instant] = [:]
 
     init(_ source: MirrorSource, loop: any EventLoop, entropy: any RandomSource) {
         (fetcher, self.loop, self.entropy) = (SourceFetcher(source), loop, entropy)
@@ -90,29 +89,49 @@ final class OffsetsReader {
         fetcher.assign(targets.sorted { $0.key < $1.key }.map(\.value))
     }
 
-    /// Begins an attempt to find a cut, unless a partition lags. Returns the lagging partition, or nil.
+    /// Returns a partition for which the next attempt to find a cut must wait, or nil if an attempt may begin.
     ///
     /// A cut includes a non-transactional offset commit only if that commit was read before the attempt began. The cut
-    /// of a reader that has just started would therefore move the groups back to offsets that are arbitrarily old.
-    func beginAttempt() -> TopicPartition? {
-        let recent = Timestamp(loop.wallTime.rawValue - Self.lagMax.inMilliseconds)
+    /// of a reader that has just started would therefore move the groups back to offsets that are arbitrarily old. A
+    /// partition that cannot be read delays the attempts only for a grace period.
+    func findLaggingPartition() -> TopicPartition? {
+        var failing: [TopicPartition: Instant] = [:]
+        for (partition, target) in targets where target.problem != nil {
+            failing[partition] = failingSince[partition] ?? loop.now
+        }
+        failingSince = failing
+        let recent = Timestamp(loop.wallTime.rawValue - CopyProgress.lagMax.inMilliseconds)
         let time = min(requiredTime ?? recent, recent)
-        let lagging = targets.filter { $0.value.copy.caughtUpTime < time }.keys.min()
-        requiredTime = lagging == nil ? nil : time
-        if lagging == nil { for target in targets.values { target.copy.beginAttempt() } }
-        return lagging
+        let lagging = targets.filter { $0.value.copy.caughtUpTime < time && !isUnreadable($0.key) }
+        requiredTime = lagging.isEmpty ? nil : time
+        return lagging.keys.min()
     }
 
-    var progress: [TopicPartition: CutAttempt.Progress] { targets.mapValues { .init($0.copy) } }
+    private func isUnreadable(_ partition: TopicPartition) -> Bool {
+        failingSince[partition].map { loop.now - $0 >= CutSelection.unreadableGracePeriod } ?? false
+    }
+
+    /// The first partition whose fetches have failed for longer than the grace period.
+    var unreadablePartition: TopicPartition? { failingSince.keys.filter(isUnreadable).min() }
+
+    /// The group offsets that have been read so far.
+    var groupOffsets: CutAttempt.GroupOffsets {
+        let snapshots = targets.compactMapValues { $0.hasCaughtUp ? $0.copy.offsetsSnapshot : nil }
+        return .snapshots(
+            snapshots, isComplete: snapshots.count == targets.count && unreadablePartition == nil)
+    }
+
+    var progress: [TopicPartition: CopyProgress] {
+        targets.mapValues { CopyProgress($0.copy, now: loop.wallTime) }
+    }
 
     func problem(of partition: TopicPartition) -> String? { targets[partition]?.problem }
 
-    /// Returns the committed offsets of a cut.
-    func offsets(of cut: CutAttempt.Cut) -> CutOffsets {
-        var values: [GroupPartition: GroupOffset] = [:]
-        for (partition, runs) in cut.includedOffsetRuns.sorted(by: { $0.key < $1.key }) {
-            values.merge(targets[partition]?.copy.groupOffsets(including: runs) ?? [:]) { $1 }
+    /// Forgets the finished transactions that no attempt of `history` needs.
+    func forgetRuns(before history: CutHistory) {
+        for (partition, target) in targets {
+            let offset = history.firstNeededOffset(of: partition) ?? target.copy.position
+            target.copy.forgetRuns(endingBelow: offset)
         }
-        return CutOffsets(values, isExact: true)
     }
 }

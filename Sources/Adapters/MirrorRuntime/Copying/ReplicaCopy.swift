@@ -3,6 +3,7 @@ internal import Bytes
 internal import InternalRecords
 internal import LogStorage
 internal import MirrorCore
+internal import Mirroring
 internal import Model
 internal import Ports
 internal import ProducerState
@@ -61,14 +62,7 @@ final class ReplicaCopy: CopyTarget {
                         offsets: min(open.firstOffset, logEnd)..<logEnd)
                 }
             }
-            end.maxProducerID =
-                producers.sortedEntries.last {
-                    $0.producerID < ProducerID.firstSelfAssigned
-                }?.producerID
-                ?? .none
-            end.hasTransactions =
-                !end.openRuns.isEmpty
-                || producers.sortedEntries.contains { $0.coordinatorEpoch >= 0 }
+            end.maxProducerID = partition.highestAssignedProducerID
         }
         // A cut includes an offset gap only after its `TombstoneCheck`, so only a gap beyond the cut can be unchecked.
         end.hasUncheckedGaps =
@@ -284,16 +278,13 @@ final class ReplicaCopy: CopyTarget {
         }
         guard isCurrent else { return }
         guard !isAligning else { return completeAlignment(&report) }
-        if query.beginsAttempt { copy.beginAttempt() }
+        copy.forgetRuns(endingBelow: Offset(partition.mirror?.cut.endOffset ?? 0))
         report.sourceEndOffset = copy.sourceEnd?.rawValue ?? -1
         report.lagMs = max(0, (partition.context.loop.wallTime - copy.caughtUpTime).inMilliseconds)
-        (report.generation, report.maxProducerID) = (
-            copy.generation ?? -1, copy.maxProducerID.rawValue
-        )
-        (report.hasTransactions, report.dataEndOffset) = (
-            copy.hasTransactions, copy.dataEnd.rawValue
-        )
-        if query.includesRuns { report.runs = copy.runs.map { .init($0) } }
+        (report.generation, report.isLagMeasured) = (copy.generation ?? -1, copy.isLagMeasured)
+        report.maxProducerID = max(report.maxProducerID, copy.maxProducerID.rawValue)
+        report.dataEndOffset = copy.dataEnd.rawValue
+        if query.includesTransactions { report.runs = copy.runs.map { .init($0) } }
     }
 
     private func completeAlignment(_ report: inout ClusterMirrorReport.Partition) {

@@ -27,9 +27,12 @@ extension SourceCluster {
 
     /// Reads the configs and the mirror states of topics.
     ///
-    /// - Parameter keys: The configs to read, or nil for all configs.
+    /// - Parameters:
+    ///   - keys: The configs to read, or nil for all configs.
+    ///   - includesState: True to read the mirror states although `keys` is not nil.
     func configs(
-        of topics: [Identifier], keys: [String]? = nil, from broker: RequestDestination = .any,
+        of topics: [Identifier], keys: [String]? = nil, includesState: Bool = false,
+        from broker: RequestDestination = .any,
         then: @escaping Completion<TopicConfigResults>
     ) {
         let resources = topics.map {
@@ -39,7 +42,8 @@ extension SourceCluster {
         let stateField = RawTaggedField(tag: MirroredTopicState.tag, data: .empty)
         var results = TopicConfigResults()
         describeConfigs(
-            of: resources[...], from: broker, taggedFields: keys == nil ? [stateField] : []
+            of: resources[...], from: broker,
+            taggedFields: keys == nil || includesState ? [stateField] : []
         ) { found in
             guard found.errorCode == .none else {
                 return results.errors[found.resourceName] = found.errorCode
@@ -70,6 +74,34 @@ extension SourceCluster {
             }
         }
         return configs
+    }
+
+    /// Returns the topics of `configs` with their high watermarks, in the order of their names.
+    ///
+    /// - Parameter compared: The topics whose high watermarks are read.
+    func candidates(
+        _ configs: [Identifier: SourceTopicConfigs], comparing compared: Set<Identifier>,
+        in topology: ClusterTopology, then: @escaping Completion<[MirrorPlanner.Candidate]>
+    ) {
+        let partitions = topology.partitions.keys.filter { compared.contains($0.topic) }.sorted()
+        offsets(.latest, of: partitions, in: topology) { ends in
+            if let missing = partitions.first(where: { ends.values[$0] == nil }) {
+                let cause = ends.failure?.description ?? ""
+                return then(
+                    .failure(BackupError("The source's log of \(missing) cannot be read. \(cause)"))
+                )
+            }
+            let (topics, logs) = (
+                SourceTopic.all(in: topology), Dictionary(grouping: partitions, by: \.topic)
+            )
+            let candidates = configs.sorted { $0.key < $1.key }.compactMap { name, configs in
+                let logEnds = (logs[name] ?? []).compactMap { ends.values[$0]?.rawValue }
+                return topics[name].map {
+                    MirrorPlanner.Candidate(name, $0, configs, logEnds: logEnds)
+                }
+            }
+            then(.success(candidates))
+        }
     }
 
     /// Makes source topics read-only by setting `SourceTopicConfigs.fence`. `then` receives nil on success.

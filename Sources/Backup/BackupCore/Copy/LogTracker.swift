@@ -16,8 +16,6 @@ package struct LogTracker {
         package var maxProducerID = ProducerID.none
         /// The end of the last batch that is not a transaction marker, or zero if there is no such batch.
         package var dataEnd = Offset.zero
-        /// True if a batch has records of a transaction.
-        package var hasTransactions = false
         /// The highest schema ID of each context, if the log belongs to the topic of the schema registry.
         var highestSchemaIDs: [String: Int64] = [:]
         /// True if a batch has a producer ID that no controller allocates.
@@ -89,6 +87,9 @@ package struct LogTracker {
     }
 
     package var isOffsetsLog: Bool { log.partition.topic == TopicSelection.offsetsTopic }
+
+    /// The number of committed group offsets that the tracker stores.
+    package var groupOffsetCount: Int { commits.count }
 
     /// The transaction runs that the next cut must either include or exclude.
     package var runs: [TransactionRun] { finishedRuns + progress.openRuns }
@@ -210,10 +211,7 @@ package struct LogTracker {
                 read.headers.append(
                     (batch.baseOffset, batch.header.maxTimestamp, batch.sizeInBytes))
                 read.hasGaps = read.hasGaps || isCompacted
-                if !batch.isControl {
-                    read.dataEnd = batch.nextOffset
-                    read.hasTransactions = read.hasTransactions || batch.isTransactional
-                }
+                if !batch.isControl { read.dataEnd = batch.nextOffset }
                 if batch.producerID < ProducerID.firstSelfAssigned {
                     read.maxProducerID = max(read.maxProducerID, batch.producerID)
                 } else {

@@ -79,6 +79,9 @@ extension TransactionRun {
     package init(of producerID: ProducerID, epoch: Int16, offsets: Range<Offset>) {
         self.init(producerID: producerID, producerEpoch: epoch, offsets: offsets)
     }
+
+    /// The topics for which the run commits group offsets.
+    package var inputTopics: Set<Identifier> { Set(commits.map(\.key.partition.topic)) }
 }
 
 /// The key of a committed offset.

@@ -246,13 +246,12 @@ package final class SourceCluster {
         }
     }
 
-    /// Sends DescribeProducers (KIP-664) to the leaders. The result for a partition is true if its producer state
-    /// includes a transactional producer.
-    package func findTransactions(
+    /// Sends DescribeProducers (KIP-664) to the leaders, and returns the transactional producers of each partition.
+    package func transactionalProducers(
         in partitions: [TopicPartition], of topology: ClusterTopology,
-        then: @escaping (PartitionResults<Bool>) -> Void
+        then: @escaping (PartitionResults<Set<ProducerID>>) -> Void
     ) {
-        var results = PartitionResults<Bool>()
+        var results = PartitionResults<Set<ProducerID>>()
         gather(byLeader(partitions, topology) { $0 }) { (group, done: @escaping (Bool) -> Void) in
             let request = DescribeProducersRequest(
                 topics: group.topics.map {
@@ -265,12 +264,15 @@ package final class SourceCluster {
                 for topic in result.value?.topics ?? [] {
                     for found in topic.partitions {
                         let partition = TopicPartition(topic.name, found.partitionIndex)
-                        if found.errorCode != .none {
+                        guard found.errorCode == .none else {
                             results.fail("The producers of \(partition)", found.errorCode)
+                            continue
                         }
-                        results.values[partition] = found.activeProducers.contains {
+                        let transactional = found.activeProducers.filter {
                             $0.coordinatorEpoch >= 0 || $0.currentTxnStartOffset >= 0
                         }
+                        results.values[partition] = Set(
+                            transactional.map { ProducerID($0.producerID) })
                     }
                 }
                 done(true)

@@ -16,7 +16,6 @@ package struct PartitionCopy {
         package var lastBatch: RecordBatchHeader?
         package var openRuns: [TransactionRun] = []
         package var maxProducerID = ProducerID.none
-        package var hasTransactions = false
         /// True if an earlier copy has appended offset gaps, and may not have finished its `TombstoneCheck`.
         package var hasUncheckedGaps = false
 
@@ -61,8 +60,14 @@ package struct PartitionCopy {
         package var hasGaps = false
     }
 
-    /// The largest number of finished transactions that a copy keeps for one attempt to find a cut.
+    /// The largest number of finished transactions that a copy keeps for the pending attempts to find a cut.
     static let runsMax = 20_000
+    /// The largest number of producers in `inputTopics`. At this limit, the copy forgets the lowest producer ID.
+    static let inputProducersMax = 10_000
+    /// The largest number of `milestones`, and the shortest time between two milestones. While the list is full, the
+    /// copy records no new milestone, so the reported lag can exceed the real lag.
+    private static let milestonesMax = 600
+    private static let milestoneInterval = Duration.seconds(1)
     /// The longest lag for which the copy relies on `delete.retention.ms`. During a longer lag, that config may have
     /// been lowered and raised again.
     private static let trustedLagMax = Duration.seconds(2)
@@ -78,9 +83,11 @@ package struct PartitionCopy {
     package private(set) var sourceStart = Offset.zero
     /// The latest time at which the source had no record beyond the present end of the copy.
     package private(set) var caughtUpTime: Timestamp
+    /// False while `caughtUpTime` is still the initial value.
+    package private(set) var isLagMeasured = false
     package private(set) var maxProducerID: ProducerID
-    /// True if the log has records of a transaction.
-    package private(set) var hasTransactions: Bool
+    /// The topics for which each transactional producer has committed group offsets in this log.
+    package private(set) var inputTopics: [ProducerID: Set<Identifier>] = [:]
     /// An offset at or after the end of the last data batch. Any batch beyond this offset is a transaction marker.
     package private(set) var dataEnd: Offset
     /// The check that must pass before a cut may include the offset gaps that the copy has read, or nil. The caller
@@ -90,9 +97,10 @@ package struct PartitionCopy {
     /// source's log start offset.
     package private(set) var outOfRangeOffset: Offset?
     private var tracker: LogTracker
-    private var attemptNumber: Int64
-    /// An earlier high watermark of the source that the copy has not reached yet, and the time of that response.
-    private var milestone: (offset: Offset, time: Timestamp)?
+    private var finishedRuns: [TransactionRun] = []
+    private var generationNumber: Int64
+    /// Earlier high watermarks of the source that the copy has not reached yet, and the times of these responses.
+    private var milestones: [(offset: Offset, time: Timestamp)] = []
     /// The state of the copy before it skipped deleted records, until the local log has been moved past these records.
     private var beforeSkip: LogProgress?
 
@@ -110,8 +118,8 @@ package struct PartitionCopy {
         tracker = LogTracker(
             partition, progress: progress, lastBatch: last?.hasAllRecords == true ? last : nil)
         (self.partition, self.caughtUpTime) = (partition, caughtUpTime)
-        (maxProducerID, attemptNumber) = (end.maxProducerID, Int64(seed >> 2))
-        (hasTransactions, dataEnd) = (end.hasTransactions, end.offset)
+        (maxProducerID, generationNumber) = (end.maxProducerID, Int64(seed >> 2))
+        dataEnd = end.offset
         if end.hasUncheckedGaps { check = TombstoneCheck(below: end.offset) }
     }
 
@@ -120,26 +128,41 @@ package struct PartitionCopy {
 
     // MARK: Cuts
 
-    /// A number that changes whenever the current attempt to find a cut can no longer rely on `runs`. It is nil if the
+    /// A number that changes whenever the pending attempts to find a cut become invalid. The value is nil if the
     /// copy has not been compared with the source's log yet, has failed, is skipping deleted records, or has not
     /// finished its `check`.
     package var generation: Int64? {
         tracker.confirmedEpoch == nil || failure != nil || beforeSkip != nil || check != nil
-            ? nil : attemptNumber
+            ? nil : generationNumber
     }
 
-    /// The open transactions, and the transactions that have ended since `beginAttempt()`.
-    package var runs: [TransactionRun] { tracker.runs }
+    /// The transactions that have ended and have not been forgotten, followed by the open transactions.
+    package var runs: [TransactionRun] { finishedRuns + tracker.runs }
 
-    package mutating func beginAttempt() {
+    /// Forgets the transactions whose markers are below `offset`, because no pending attempt needs them.
+    package mutating func forgetRuns(endingBelow offset: Offset) {
+        finishedRuns.removeAll { $0.markerOffset ?? offset < offset }
+    }
+
+    /// The group offsets that the copy has read so far, if the partition belongs to `__consumer_offsets`.
+    package var offsetsSnapshot: OffsetsSnapshot { OffsetsSnapshot(tracker: tracker) }
+
+    /// Moves the finished runs out of the tracker, so that the tracker applies their group offsets at once.
+    private mutating func collectRuns() {
+        for run in tracker.runs {
+            if run.markerOffset != nil { finishedRuns.append(run) }
+            let topics = run.inputTopics
+            if !topics.isEmpty { inputTopics[run.producerID, default: []].formUnion(topics) }
+        }
         tracker.releaseChanges()
-        tracker.holdChanges()
-        attemptNumber += 1
-    }
-
-    /// Returns the committed offsets of a cut that includes these runs of `__consumer_offsets`.
-    package func groupOffsets(including runs: [TransactionRun]) -> [GroupPartition: GroupOffset] {
-        tracker.groupOffsets(including: runs)
+        let excess = inputTopics.count - Self.inputProducersMax
+        if excess > 0 {
+            for producer in inputTopics.keys.sorted().prefix(excess) { inputTopics[producer] = nil }
+        }
+        if finishedRuns.count > Self.runsMax {
+            finishedRuns = []
+            generationNumber += 1
+        }
     }
 
     // MARK: Fetching
@@ -183,7 +206,7 @@ package struct PartitionCopy {
             guard rules.isInitialCopy || isExpected else { return failure = message }
             if !isExpected, !rules.isLogEmpty { warning = message }
             beforeSkip = beforeSkip ?? tracker.progress
-            attemptNumber += 1
+            generationNumber += 1
         }
         _ = tracker.advanceLogStart(to: start)
     }
@@ -210,17 +233,15 @@ package struct PartitionCopy {
                 return Append()
             }
         }
+        tracker.holdChanges()
         let (start, read) = (position, try tracker.read(records))
+        collectRuns()
         tracker.confirmedEpoch = fetch.leaderEpoch
-        // The record that has replaced a removed record may lie beyond the cut of the current attempt.
-        if read.hasGaps || isCompacted { attemptNumber += 1 }
+        // The record that has replaced a removed record may lie beyond the cut of a pending attempt.
+        if read.hasGaps || isCompacted { generationNumber += 1 }
         if read.hasGaps { noteGap(in: response, rules: rules, now: now) }
         check?.skip(to: response.logStartOffset)
         if check != nil { checkMarkers(with: response) }
-        if tracker.runs.count > Self.runsMax {
-            tracker.releaseChanges()
-            attemptNumber += 1
-        }
         var append = Append(recordCount: read.recordCount, hasGaps: read.hasGaps)
         if let skipped = beforeSkip, !read.batches.isEmpty || highWatermark == start {
             append.batches = bridge(from: skipped, to: start, before: read.batches, now: now)
@@ -229,9 +250,7 @@ package struct PartitionCopy {
         guard failure == nil else { return Append() }
         if !read.batches.isEmpty { append.batches.append(read.batches) }
         maxProducerID = max(maxProducerID, read.maxProducerID)
-        (hasTransactions, dataEnd) = (
-            hasTransactions || read.hasTransactions, max(dataEnd, read.dataEnd)
-        )
+        dataEnd = max(dataEnd, read.dataEnd)
         updateCaughtUpTime(highWatermark: highWatermark, now: response.time)
         return append
     }
@@ -310,13 +329,27 @@ package struct PartitionCopy {
 
     private mutating func updateCaughtUpTime(highWatermark: Offset, now: Timestamp) {
         if position >= highWatermark {
-            (caughtUpTime, milestone) = (now, nil)
+            (caughtUpTime, isLagMeasured, milestones) = (now, true, [])
             return
         }
-        if let milestone, position >= milestone.offset {
-            (caughtUpTime, self.milestone) = (milestone.time, nil)
-        }
-        milestone = milestone ?? (highWatermark, now)
+        let reached = milestones.prefix { [position] in $0.offset <= position }
+        if let last = reached.last { (caughtUpTime, isLagMeasured) = (last.time, true) }
+        milestones.removeFirst(reached.count)
+        let isDue = milestones.last.map { now - $0.time >= Self.milestoneInterval } ?? true
+        if isDue, milestones.count < Self.milestonesMax { milestones.append((highWatermark, now)) }
+    }
+}
+
+/// The committed group offsets in one partition of `__consumer_offsets`, up to one position of that partition.
+package struct OffsetsSnapshot {
+    fileprivate let tracker: LogTracker
+
+    var position: Offset { tracker.progress.position }
+    var count: Int { tracker.groupOffsetCount }
+
+    /// Returns the offsets of the snapshot, updated with the commits of transactions that have ended after it.
+    func offsets(including runs: [TransactionRun]) -> [GroupPartition: GroupOffset] {
+        tracker.groupOffsets(including: runs)
     }
 }
 

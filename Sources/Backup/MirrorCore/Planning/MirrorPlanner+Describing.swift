@@ -27,11 +27,7 @@ extension MirrorPlanner {
         -> ClusterMirrorResult.Mirror
     {
         let definition = mirror.definition
-        let coordinator = progress.reports.first { $0.coordinatorTimeMs >= 0 }
-        let now = coordinator.map { Timestamp($0.coordinatorTimeMs) } ?? localTime
-        let cutTime = mirror.cutTime.map {
-            max($0, Timestamp(coordinator?.confirmedCutTimeMs ?? -1))
-        }
+        let (now, cutTime) = progress.coordinatorClock(of: mirror, localTime: localTime)
         var result = ClusterMirrorResult.Mirror(
             name: mirror.name, sourceClusterID: definition.sourceClusterID,
             bootstrapServers: definition.allProperties["bootstrap.servers"] ?? "",
@@ -48,8 +44,9 @@ extension MirrorPlanner {
             result.cutAgeMs = Self.age(of: time, at: now)
             if isOverdue(time, at: now) {
                 problems.append(
-                    "The newest cut is \(result.cutAgeMs / 1_000) seconds old. A failover loses the "
-                        + "later records, and read_committed consumers do not see them.")
+                    "The newest cut is \(result.cutAgeMs / 1_000) seconds old. read_committed "
+                        + "consumers do not see the later records, and an exact failover loses the "
+                        + "later transactions.")
             }
         }
         if mirror.cutTime != nil, !mirror.hasExactOffsets {
@@ -57,10 +54,14 @@ extension MirrorPlanner {
                 "The mirror cannot read __consumer_offsets, so group offsets can be older than the cut, "
                     + "and a failover is at-least-once. Grant READ on that topic in the source.")
         }
-        if let warning = differingCuts(of: mirror.topics) {
-            result.isExactlyOnce = false
-            warnings.append(warning)
+        let gaps = [omission(among: mirror.topics), olderCut(among: mirror.topics)].compactMap {
+            $0
         }
+        warnings += gaps
+        problems += unprotectedTopics.map {
+            "Topic \($0) is selected but not protected, so a failover would lack its records."
+        }
+        if !gaps.isEmpty || !unprotectedTopics.isEmpty { result.isExactlyOnce = false }
         for (topic, described) in zip(mirror.topics, result.topics) {
             if listsFailures || topic.state.phase != .failed {
                 problems += self.problems(of: topic, described, now: now)
@@ -95,11 +96,16 @@ extension MirrorPlanner {
             if let partition = described.partitions.first(where: { !$0.problem.isEmpty }) {
                 return ["Partition \(topic.name)-\(partition.index): \(partition.problem)"]
             }
-            // The age of the mirror's newest cut does not cover a topic that has not joined the cuts.
+            // The age of the mirror's newest cut does not cover a topic that has an older cut, or no cut.
             let state = topic.state
             guard !state.isInCut, state.phase != .stopping,
                 isOverdue(mirror.cutTime(of: state), at: now)
             else { return [] }
+            guard !state.hasCut else {
+                return [
+                    "The newest cut of topic \(topic.name) is \(described.cutAgeMs / 1_000) seconds old."
+                ]
+            }
             return [
                 "Topic \(topic.name) has not caught up with the source, so the newest cut does not "
                     + "include that topic."

@@ -1,4 +1,4 @@
-package import BackupCore
+internal import BackupCore
 internal import Bytes
 package import Configuration
 package import InternalRecords
@@ -180,7 +180,7 @@ package struct MirrorPlanner {
             }
             // The log ends after the cut if the cut lies inside a batch.
             cut.stableOffset = cut.stableOffset < cut.endOffset ? min(cut.stableOffset, end) : end
-            cut.endOffset = end
+            (cut.endOffset, cut.failoverMarkerCount) = (end, max(0, report.logEndOffset - end))
             cut.logStartOffset = min(cut.logStartOffset, end)
             topic.state.partitions[index] = cut
         }
@@ -275,109 +275,5 @@ package struct MirrorPlanner {
                 state.replacedConfigs = []
                 return TopicChange(name: topic.name, topicID: topic.id.uuid, state: state.encoded())
             })
-    }
-
-    // MARK: Cuts
-
-    /// Returns true if a change from `store` must be written to the metadata log. The time of an unchanged cut is
-    /// stored only once a minute, so that an idle mirror does not fill that log.
-    package func isWorthStoring(_ change: ClusterMirrorChange) -> Bool {
-        !change.topics.isEmpty || change.hasExactOffsets != mirror.hasExactOffsets
-            || Timestamp(change.cutTimeMs) - (mirror.cutTime ?? Timestamp(0)) >= .seconds(60)
-    }
-
-    /// Returns the change that stores a cut of `topics`, or nil if the cut lies before the stored cut, or if it omits
-    /// a topic that it must include.
-    ///
-    /// - Parameters:
-    ///   - time: A time before the first sweep.
-    ///   - finishesSwitch: True if the topics in the phase `switching` fail over at this cut.
-    package func store(
-        _ cut: CutAttempt.Cut, of topics: [MirroredTopic], offsets: CutOffsets, time: Timestamp,
-        finishesSwitch: Bool
-    ) -> ClusterMirrorChange? {
-        let groupOffsets = offsets.byTopic(in: cut, settings: settings)
-        let included = Set(topics.map(\.id))
-        var (changes, detached): ([TopicChange], [MirroredTopic]) = ([], [])
-        for topic in topics {
-            var state = topic.state
-            for (index, old) in state.partitions.enumerated() {
-                guard var new = cut.partitions[TopicPartition(topic.name, Int32(index))],
-                    new.endOffset >= old.endOffset
-                else { return nil }
-                new.logStartOffset = max(new.logStartOffset, old.logStartOffset)
-                new.sharedEndOffset = old.sharedEndOffset
-                state.partitions[index] = new
-            }
-            (state.hasCut, state.isInCut) = (true, true)
-            if cut.transactionalTopics.contains(topic.name) { state.hasTransactions = true }
-            if state.partitions != topic.state.partitions || !topic.state.hasCut {
-                state.maxProducerID = max(state.maxProducerID, cut.maxProducerID)
-            }
-            if finishesSwitch, state.phase == .switching {
-                (state.phase, state.isInCut, state.cutTimeMs) = (.stopping, false, time.rawValue)
-                state.wasSwitched = true
-                detached.append(topic)
-            }
-            let groups = groupOffsets[topic.name] ?? MirroredGroupOffsets()
-            let hasNewGroups = groups != image.mirroredGroupOffsets(of: topic.id)
-            guard state != topic.state || hasNewGroups else { continue }
-            changes.append(
-                TopicChange(
-                    name: topic.name, topicID: topic.id.uuid, state: state.encoded(),
-                    groupOffsets: hasNewGroups ? groups.encoded() : nil))
-        }
-        guard mirror.topics.allSatisfy({ !$0.state.isInCut || included.contains($0.id) }),
-            obstacle(toCutOf: topics) == nil
-        else { return nil }
-        var result = change(changes, detaching: detached)
-        (result.cutTimeMs, result.hasExactOffsets) = (max(time.rawValue, 0), offsets.isExact)
-        return result
-    }
-}
-
-/// The committed offsets of the source's groups that belong to a cut.
-package struct CutOffsets {
-    let values: [GroupPartition: GroupOffset]
-    /// True if the offsets come from `__consumer_offsets`. Offsets from the group coordinators can be older than the
-    /// cut.
-    let isExact: Bool
-
-    package init(_ values: [GroupPartition: GroupOffset], isExact: Bool) {
-        (self.values, self.isExact) = (values, isExact)
-    }
-
-    /// Returns the offsets of the selected groups for each topic of the cut. Each offset is clamped to the range from
-    /// the cut's log start offset to the cut's end offset. The lower bound is needed because an application may have
-    /// deleted records after an offset commit that the cut does not include. An offset below the log start offset would
-    /// make the group reset its position.
-    func byTopic(in cut: CutAttempt.Cut, settings: MirrorSettings) -> [Identifier:
-        MirroredGroupOffsets]
-    {
-        var topics: [Identifier: MirroredGroupOffsets] = [:]
-        var selected: (group: Identifier, isSelected: Bool)?
-        for key in values.keys.filter({ cut.partitions[$0.partition] != nil }).sorted() {
-            if selected?.group != key.group {
-                selected = (key.group, settings.selects(group: key.group))
-            }
-            // A negative offset means that the group has no position.
-            guard selected?.isSelected == true, let value = values[key], value.offset >= .zero,
-                let log = cut.partitions[key.partition]
-            else { continue }
-            let entry = MirroredGroupOffsets.Partition(
-                index: key.partition.partition,
-                offset: min(max(value.offset.rawValue, log.logStartOffset), log.endOffset),
-                metadata: value.metadata.truncated(toBytes: Int(Int16.max)))
-            topics[key.partition.topic, default: .init()].add(entry, to: key.group)
-        }
-        return topics
-    }
-}
-
-extension MirroredGroupOffsets {
-    /// Appends an offset. The offsets of one group must be added consecutively.
-    fileprivate mutating func add(_ offset: Partition, to group: Identifier) {
-        if groups.last?.groupID != group { groups.append(Group(groupID: group)) }
-        groups[groups.count - 1].partitions.append(offset)
     }
 }

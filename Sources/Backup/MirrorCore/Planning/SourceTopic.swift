@@ -1,5 +1,6 @@
 package import BackupCore
 package import InternalRecords
+internal import Metadata
 package import Model
 
 /// A topic of the source, as the source's metadata describes it.
@@ -67,6 +68,20 @@ package struct MirrorProgress {
 
     package subscript(topic: TopicID, index: Int) -> ClusterMirrorReport.Partition? {
         partitions[PartitionKey(topic, Int32(index))]
+    }
+
+    /// Returns the current time and the time of the mirror's newest cut, both by the clock of the mirror's coordinator.
+    ///
+    /// - Parameter localTime: The current time, which is used only if the coordinator has not reported its own time.
+    func coordinatorClock(of mirror: ClusterMirror, localTime: Timestamp)
+        -> (now: Timestamp, cutTime: Timestamp?)
+    {
+        let coordinator = reports.first { $0.coordinatorTimeMs >= 0 }
+        let confirmed = Timestamp(coordinator?.confirmedCutTimeMs ?? -1)
+        return (
+            coordinator.map { Timestamp($0.coordinatorTimeMs) } ?? localTime,
+            mirror.cutTime.map { max($0, confirmed) }
+        )
     }
 
     /// Returns the reports of a topic's partitions in the order of their indexes, or nil if a report is missing.

@@ -19,7 +19,8 @@ extension MirrorObservation {
             ]
         }
         return [
-            incompleteFailoverFinding(progress), sourceFinding(progress), failureFinding,
+            incompleteFailoverFinding(progress), divergenceFinding(progress),
+            sourceFinding(progress), failureFinding,
             stallFinding(progress), pauseFinding, limitationFinding(progress),
         ].compactMap { $0 }
     }
@@ -67,6 +68,19 @@ extension MirrorObservation {
                 + "\(abbreviatedList(incomplete.map(\.name))).",
             evidence: Self.failures(of: incomplete), remedies: [.acknowledgeFailover(of: name)]
         ).about(partitions: incomplete.flatMap(\.partitions))
+    }
+
+    private func divergenceFinding(_ progress: Progress) -> HealthFinding? {
+        let names = progress.divergedTopics
+        guard !names.isEmpty else { return nil }
+        return HealthFinding(
+            .warning, .mirrorDiverged,
+            "Both clusters of mirror \(name) accept writes to \(abbreviatedList(names)).",
+            evidence:
+                "the former source at \(progress.bootstrapServers) has records that are newer than the failover",
+            remedies: [.mirrorAgain(names, in: name), .failBack]
+        ).about(
+            partitions: progress.topics.filter { names.contains($0.name) }.flatMap(\.partitions))
     }
 
     /// Reports an unfinished failover, or any other problem that the coordinator has listed. The other problems are

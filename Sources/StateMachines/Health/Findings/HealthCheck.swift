@@ -70,6 +70,7 @@ package enum HealthCheck: String, CaseIterable, Sendable {
     case mirrorSource = "mirror-source"
     case mirrorFailed = "mirror-failed"
     case mirrorStalled = "mirror-stalled"
+    case mirrorDiverged = "mirror-diverged"
     case mirrorPaused = "mirror-paused"
     case mirrorLimitation = "mirror-limitation"
 

@@ -43,7 +43,7 @@ extension Remedy {
     /// - Parameter topics: The topics that fail over, or nil for all topics of the mirror.
     static func failOver(_ mirror: Identifier, topics: [Identifier]? = nil) -> Remedy {
         .discarding(
-            "the source's records after the newest cut",
+            "the source's records that were not copied, and its transactions after the newest cut",
             "if the source's \(topics == nil ? "site is" : "topics are") lost, stop the applications there and "
                 + "fail over",
             run: command(for: mirror, "--stop \(topics.map(topicsOption) ?? "--topics '.*'")"))
@@ -67,6 +67,18 @@ extension Remedy {
             "resume the paused topics",
             run: command(for: mirror, "--resume \(topicsOption(topics))"))
     }
+
+    static func mirrorAgain(_ topics: [Identifier], in mirror: Identifier) -> Remedy {
+        .keepingData(
+            "if the applications still use the former source, mirror it again; the command changes nothing if "
+                + "this cluster has taken writes too",
+            run: command(for: mirror, "--start \(topicsOption(topics))"))
+    }
+
+    static let failBack = keepingData(
+        "if the applications use this cluster, keep all producers away from the former source, and start a "
+            + "mirror of this cluster there; delete this mirror if you no longer need the former source"
+    )
 
     static func acknowledgeFailover(of mirror: Identifier) -> Remedy {
         .keepingData(

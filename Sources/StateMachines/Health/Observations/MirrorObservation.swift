@@ -32,6 +32,8 @@ package struct MirrorObservation: Hashable, Sendable {
         /// The conditions that stop the copying, the computation of new cuts or a failover. `Topic.failure` reports the
         /// failures of individual topics instead.
         package var problems: [String] = []
+        /// The topics that have failed over, and whose former source has records beyond the cut.
+        package var divergedTopics: [Identifier] = []
         /// The conditions that weaken a guarantee.
         package var warnings: [String] = []
     }
@@ -125,11 +127,12 @@ extension MirrorObservation {
         guard let servers = json["bootstrapServers"]?.string else { return }
         guard let topics = json.elements("topics", Topic.init(_:)),
             let problems = json.elements("problems", \.string),
+            let diverged = json.elements("divergedTopics", \.string),
             let warnings = json.elements("warnings", \.string)
         else { return nil }
         progress = Progress(
             bootstrapServers: servers, topics: topics, sourceFailure: json["sourceFailure"]?.string,
-            problems: problems, warnings: warnings)
+            problems: problems, divergedTopics: diverged.map { Identifier($0) }, warnings: warnings)
     }
 
     /// The mirror as a node sends it, and as `martlet status` and the console show it.
@@ -139,7 +142,8 @@ extension MirrorObservation {
             "bootstrapServers": progress?.bootstrapServers, "lag": lag,
             "lagMs": lagTime?.inMilliseconds, "cutAgeMs": cutAge?.inMilliseconds,
             "sourceFailure": progress?.sourceFailure, "problems": progress?.problems,
-            "warnings": progress?.warnings, "topics": progress?.topics.map(\.json),
+            "divergedTopics": progress?.divergedTopics, "warnings": progress?.warnings,
+            "topics": progress?.topics.map(\.json),
         ]
     }
 }

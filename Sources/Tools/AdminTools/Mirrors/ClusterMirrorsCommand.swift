@@ -21,7 +21,7 @@ package enum ClusterMirrorsCommand: Tool {
         Flag("start", "Mirror the matching topics, including topics that are created later."),
         Flag("pause", "Pause the copying. The topics stay read-only."),
         Flag("resume", "Resume paused or failed topics, or cancel a switch."),
-        Flag("stop", "Fail over: make the topics writable at the newest consistent cut."),
+        Flag("stop", "Fail over: make the topics writable."),
         Flag("switch", "Make the source's topics read-only, copy all records, and fail over."),
         Flag("list", "List the mirrors."),
         Flag("describe", "Show the state, the lag and the cut of each partition."),
@@ -37,8 +37,14 @@ package enum ClusterMirrorsCommand: Tool {
         .restricted(to: "--start", "--pause", "--resume", "--stop", "--switch"),
         Flag("exclude", .value("patterns"), "Topics that are not mirrored.").restricted(
             to: "--start"),
-        Flag("dry-run", "Show the cut's age and the records beyond the cut, and change nothing.")
+        Flag("dry-run", "Show which records the command would set aside, and change nothing.")
+            .restricted(to: "--start", "--stop", "--switch"),
+        Flag("exact", "End the topics with transactions at their cuts, however old the cuts are.")
             .restricted(to: "--stop"),
+        Flag("keep-copied", "Keep all copied records, although transactions can be partial.")
+            .restricted(to: "--stop"),
+        Flag("yes", "Set aside the records that this cluster has written since a failover.")
+            .restricted(to: "--start"),
         Flag(
             "producers-stopped",
             "Do not change the source's topic configs, because no producer is running."
@@ -87,7 +93,14 @@ package enum ClusterMirrorsCommand: Tool {
         var command = ClusterMirrorCommand(
             actionCode: action.rawValue, excludedTopics: patterns(arguments.value("exclude") ?? ""),
             isDryRun: arguments.has("dry-run"),
-            areProducersStopped: arguments.has("producers-stopped"))
+            areProducersStopped: arguments.has("producers-stopped"),
+            isConfirmed: arguments.has("yes"))
+        switch (arguments.has("exact"), arguments.has("keep-copied")) {
+        case (true, true): throw .usage("Use only one of --exact and --keep-copied.")
+        case (true, false): command.failoverChoiceCode = FailoverChoice.exact.rawValue
+        case (false, true): command.failoverChoiceCode = FailoverChoice.keepCopied.rawValue
+        case (false, false): break
+        }
         if action != .describe || arguments.has("mirror") {
             command.mirrorName = try arguments.requiredIdentifier("mirror")
         }

@@ -14,6 +14,7 @@ struct MirrorOperation {
     private static let pollInterval = Duration.milliseconds(50)
     /// The time after which the tool prints the problems that delay the command.
     private static let quietPeriod = Duration.seconds(3)
+    private static let dryRunMessage = "This was a dry run. Nothing has changed."
 
     let command: ClusterMirrorCommand
     let admin: Admin
@@ -32,10 +33,22 @@ struct MirrorOperation {
         // after the failover.
         let isFailover = action == .stop || action == .switchOver
         let before = isFailover ? try await describe()?.mirrors.first : nil
+        // The operator needs the commands that undo the read-only configs before the switch sets these configs.
+        if action == .switchOver {
+            var preview = command
+            preview.isDryRun = true
+            for line in try await execute(preview).summary { output.line(line) }
+        }
         let result = try await execute(command)
         for warning in result.warnings { output.error("Warning: \(warning)") }
         let list = result.selectedTopics.map(\.text).joined(separator: ", ")
+        if action == .start { for line in result.summary { output.line(line) } }
         switch action {
+        case .start where command.isDryRun, .switchOver where command.isDryRun:
+            let verb = action == .start ? "start" : "switch"
+            output.line(
+                "The command would \(verb) \(result.selectedTopics.count) topic(s): \(list)")
+            output.line(Self.dryRunMessage)
         case .create, .alter:
             _ = try await wait(for: result)
             output.line("\(action == .create ? "Created" : "Altered") mirror \(name).")
@@ -71,26 +84,36 @@ struct MirrorOperation {
         if isJSON {
             let mirrors = command.isDryRun ? [preview] : try await describe()?.mirrors ?? []
             MirrorOutput.print(mirrors, isDetailed: true, isJSON: true, to: output)
+            for line in result.summary { output.error(line) }
         } else if command.isDryRun {
-            for line in MirrorOutput.failover(of: preview) { output.line(line) }
+            for line in MirrorOutput.failover(of: preview) + result.summary { output.line(line) }
             for message in preview.problems + preview.warnings
-            where !result.warnings.contains(message) {
+            where !(result.warnings + result.summary).contains(message) {
                 output.error("Warning: \(message)")
             }
-            output.line("This was a dry run. Nothing has changed.")
+            output.line(Self.dryRunMessage)
         } else {
-            for line in MirrorOutput.cuts(of: topics, before: preview) { output.line(line) }
+            for line in MirrorOutput.cuts(of: topics, before: preview) + result.summary {
+                output.line(line)
+            }
             if topics.contains(where: { $0.name.text.hasSuffix("-changelog") }) {
                 output.line(
                     "Delete the state directories of the Kafka Streams applications before you start "
                         + "them, because a local store can be newer than the cut.")
             }
             output.line(
-                topics.allSatisfy(\.failure.isEmpty)
+                topics.allSatisfy(\.failure.isEmpty) && result.unprotectedTopics.isEmpty
                     ? "The topics are writable. Point the clients at this cluster."
                     : "The topics are writable, but the failover is incomplete.")
         }
-        return reportFailures(of: topics)
+        let code = reportFailures(of: topics)
+        guard !command.isDryRun, !result.unprotectedTopics.isEmpty else { return code }
+        for topic in result.unprotectedTopics {
+            output.error(
+                "Topic \(topic) was selected but not protected, so this cluster lacks its records and "
+                    + "its part of each transaction.")
+        }
+        return ExitCode.failure
     }
 
     private func finishSwitch(_ result: ClusterMirrorResult) async throws(ToolFailure) -> Int32 {
@@ -131,8 +154,10 @@ struct MirrorOperation {
                     actionCode: ClusterMirrorAction.resume.rawValue, mirrorName: name,
                     topics: switching.map(\.name.text)))
             return .failed(
-                "The switch has not finished in time, and is cancelled. The mirror continues, and restores "
-                    + "the configs of the source's topics. \(mirror?.problems.first ?? "")")
+                "The switch has not finished in time, and is cancelled. The source rejects writes until "
+                    + "the mirror has reached it and has restored max.message.bytes and compression.type. If the "
+                    + "link is down, run the commands above in the source. \(mirror?.problems.first ?? "")"
+            )
         } catch {
             return .failed(
                 "The switch has not finished, and cannot be cancelled with --resume: \(error)")

@@ -59,34 +59,18 @@ enum MirrorOutput {
         let header = [
             "TOPIC", "PARTITION", "CUT-OFFSET", "CUT-AGE-SECONDS", "BEYOND-CUT", "NOT-COPIED",
         ]
-        let beyond = mirror.topics.flatMap(\.partitions).reduce(0) {
-            $0 + max(0, $1.offsetsBeyondCut)
-        }
-        return table(header, rows) + ["A failover sets aside \(beyond) offset(s) beyond the cut."]
-            + mirror.topics.filter { $0.cutTimeMs < 0 }.map {
-                "Topic \($0.name) has no cut yet, so a failover sets aside all records that have been copied."
-            }
+        return table(header, rows)
     }
 
     /// Returns the result of a failover. `before` is the state of the topics shortly before the failover.
     static func cuts(of topics: [ClusterMirrorResult.Topic], before: Mirror) -> [String] {
         topics.map { topic in
             let earlier = before.topics.first { $0.name == topic.name }
-            // The cut may have advanced after `before` was read.
-            let beyond = zip(earlier?.partitions ?? [], topic.partitions).reduce(Int64(0)) {
-                sum, pair in
-                let advance = max(0, pair.1.cutOffset - pair.0.cutOffset)
-                return sum + max(0, pair.0.offsetsBeyondCut - advance)
-            }
             let time = max(topic.cutTimeMs, earlier?.cutTimeMs ?? -1)
-            let cut =
-                time < 0
-                ? "before its first cut"
-                : "at the cut of \(TimestampFormat.render(Timestamp(time))) UTC"
-            let removal =
-                beyond > 0
-                ? " About \(beyond) later offset(s) are set aside. See martlet set-aside." : ""
-            return "Stopped topic \(topic.name) \(cut).\(removal)"
+            guard time >= 0 else { return "Stopped topic \(topic.name) before its first cut." }
+            return
+                "Stopped topic \(topic.name) with the source's records up to "
+                + "\(TimestampFormat.render(Timestamp(time))) UTC."
         }
     }
 

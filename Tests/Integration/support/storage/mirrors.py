@@ -103,6 +103,12 @@ class MirrorTestCase(BackupTestCase):
         mirror.tool("--start", "--topics", topics)
         return mirror
 
+    def fail_back(self, active, former, topics, **properties):
+        """Starts a mirror of `active` on `former`, and agrees that the mirror sets aside the divergent records."""
+        mirror = Mirror(active, former, **properties).create()
+        mirror.tool("--start", "--topics", topics, "--yes")
+        return mirror
+
     def admin(self, cluster, tool, *arguments):
         return self.tool(tool, "--bootstrap-server", cluster.bootstrap, *arguments).stdout
 

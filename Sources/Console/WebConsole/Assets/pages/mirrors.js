@@ -22,7 +22,7 @@ export default function mirrorsPage() {
   return [
     pageHeader({
       title: 'Mirrors',
-      description: 'A mirror copies the topics of another cluster. A failover keeps the records up to the newest cut.',
+      description: 'A mirror copies the topics of another cluster. A failover keeps at least the newest cut.',
     }),
     whenLoaded(poll('mirrors', {}, 2), ({ mirrors }) =>
       mirrors.length > 0

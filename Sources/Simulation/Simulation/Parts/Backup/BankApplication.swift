@@ -210,8 +210,7 @@ package final class BankApplication: @unchecked Sendable {
         producer.sendInTransaction(records, offsets: .sendOffsets(offsets, group)) { [self] error in
             guard error == nil else { return onFailure() }
             guard auditsSlowly else { return then() }
-            // With transaction version 1, a mirror finds no cut until the producer makes a long pause (decision 0489).
-            after(cluster.randomInt(1...12) == 1 ? 400...600 : 30...120, on: producer.loop, then)
+            after(30...120, on: producer.loop, then)
         }
     }
 }

@@ -48,9 +48,16 @@ package struct SwitchProgress {
 
     /// Returns the reason why `cut` cannot be the last cut of `topics`, or nil if the switch can finish at that cut.
     package mutating func obstacle(
-        to cut: CutAttempt.Cut, of topics: [MirroredTopic], now: Instant
+        to cut: MirrorCut, of topics: [MirroredTopic], now: Instant
     ) -> String? {
         let partitions = topics.flatMap(\.partitionNames)
+        if let partition = partitions.first(where: { cut.dataEnds[$0] == nil }) {
+            return "The switch waits until partition \(partition) has a current cut."
+        }
+        guard partitions.isEmpty || !cut.lacksGroups else {
+            return
+                "The switch waits until all partitions of the source's __consumer_offsets can be read."
+        }
         let growing = partitions.first { dataEnds[$0] == nil || dataEnds[$0] != cut.dataEnds[$0] }
         dataEnds = [:]
         for partition in partitions { dataEnds[partition] = cut.dataEnds[partition] }

@@ -1,0 +1,63 @@
+internal import BackupCore
+internal import BackupRuntime
+internal import ClientRuntime
+internal import InternalRecords
+internal import Metadata
+internal import MirrorCore
+internal import Mirroring
+internal import Model
+internal import ServerCore
+
+/// The loop that compares the topics that have failed over with their former source (decision 0502).
+extension MirrorCoordinator {
+    private static let comparisonInterval = Duration.seconds(5)
+
+    /// Schedules the next comparison. A comparison that fails keeps the previous result, and reports nothing, because a
+    /// former source is usually unreachable.
+    func watchFormerSource() {
+        schedule(after: Self.comparisonInterval) { coordinator in
+            coordinator.findDivergedTopics {
+                if let found = $0 { coordinator.comparedDivergence = found }
+                coordinator.watchFormerSource()
+            }
+        }
+    }
+
+    /// The topics whose former source had records beyond the cut at the latest comparison, and that are still writable.
+    var divergedTopics: [Identifier] {
+        let image = manager.context.image
+        return comparedDivergence.filter {
+            image.topicID(named: $0).flatMap(image.mirroredTopic)?.state.phase == .stopped
+        }
+    }
+
+    var divergenceProblem: String? {
+        divergedTopics.first.map {
+            "Both clusters accept writes to topic \($0), and the former source has records that are newer than "
+                + "the failover. Start the mirror on the cluster that the applications do not use."
+        }
+    }
+
+    private func findDivergedTopics(then: @escaping ([Identifier]?) -> Void) {
+        guard let planner = currentPlanner() else { return then(nil) }
+        let stopped = planner.mirror.topics.filter { $0.state.phase == .stopped }.map(\.name)
+        guard !stopped.isEmpty else { return then([]) }
+        source.topology(ofCluster: planner.mirror.definition.sourceClusterID) { [self] result in
+            guard let topology = result.value else { return then(nil) }
+            let names = stopped.filter { topology.partitions[TopicPartition($0, 0)] != nil }
+            let keys = SourceTopicConfigs.fence.keys.sorted()
+            source.configs(of: names, keys: keys, includesState: true) { [self] found in
+                guard let configs = found.value?.configs else { return then(nil) }
+                source.candidates(configs, comparing: Set(names), in: topology) { [self] in
+                    guard let candidates = $0.value else { return then(nil) }
+                    manager.queryProgress(ClusterMirrorQuery(mirrorName: name)) { progress in
+                        let diverged = Result {
+                            try candidates.filter { try planner.hasDiverged(from: $0, progress) }
+                        }
+                        then(diverged.value?.map(\.name))
+                    }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,78 @@
+internal import BackupCore
+internal import BackupRuntime
+internal import ClientRuntime
+internal import MirrorCore
+internal import Model
+internal import Ports
+internal import WireMessages
+
+/// The driver of one `OverlappingSweeps`. It sends the readings at fixed intervals without waiting for the responses,
+/// and measures the round trip to each broker of the source.
+final class OverlappingSweepReader {
+    private let partitions: [TopicPartition]
+    private let topology: ClusterTopology
+    private let coordinator: MirrorCoordinator
+    private var readings = OverlappingSweeps()
+    private var failure: BackupError?
+    private var completion: ((OverlappingSweeps, BackupError?) -> Void)?
+
+    init(
+        of partitions: [TopicPartition], in topology: ClusterTopology,
+        for coordinator: MirrorCoordinator
+    ) {
+        (self.partitions, self.topology, self.coordinator) = (partitions, topology, coordinator)
+    }
+
+    private var loop: any EventLoop { coordinator.loop }
+
+    /// Takes the readings. `then` also receives the first failure to read a partition.
+    func run(then: @escaping (OverlappingSweeps, BackupError?) -> Void) {
+        completion = then
+        send(readingAt: 0)
+    }
+
+    private func send(readingAt index: Int) {
+        let (source, sent) = (coordinator.source, loop.now)
+        if index.isMultiple(of: 2) {
+            source.offsets(.latest, of: partitions, in: topology) { [self] in
+                failure = failure ?? $0.failure
+                record(.highWatermarks($0.values), sent: sent)
+            }
+        } else {
+            measureRoundTrips()
+            source.settledProducers(in: topology) { [self] in
+                record(.settledProducers($0), sent: sent)
+            }
+        }
+        guard index + 1 < OverlappingSweeps.readingCount else { return }
+        loop.scheduleTimer(at: sent + OverlappingSweeps.spacing) { [self] in
+            send(readingAt: index + 1)
+        }
+    }
+
+    /// Sends each broker a request that needs almost no processing time.
+    private func measureRoundTrips() {
+        let sent = loop.now
+        for broker in topology.brokers {
+            coordinator.source.send(MetadataRequest(topics: []), to: .node(broker), versions: 4...9)
+            {
+                [self] result in
+                guard result.error == nil else { return }
+                readArrivalTime { [self] in coordinator.roundTrips.record($0 - sent) }
+            }
+        }
+    }
+
+    private func record(_ reading: OverlappingSweeps.Reading, sent: Instant) {
+        readArrivalTime { [self] received in
+            readings.record(reading, sent: sent, received: received)
+            if readings.isComplete { completion.take()?(readings, failure) }
+        }
+    }
+
+    /// Passes a time that is not earlier than the arrival of the current response. The event loop reads the clock only
+    /// at the start of an iteration, and a response can arrive later in that iteration.
+    private func readArrivalTime(then: @escaping (Instant) -> Void) {
+        loop.scheduleTimer(at: loop.now + .nanoseconds(1)) { [self] in then(loop.now) }
+    }
+}

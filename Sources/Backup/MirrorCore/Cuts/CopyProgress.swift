@@ -1,0 +1,58 @@
+package import BackupCore
+package import InternalRecords
+package import Model
+
+/// The progress of the copy of one log, as the search for a cut needs it.
+package struct CopyProgress {
+    /// The lag from which a round no longer waits for a copy. A later round completes the attempt instead.
+    package static let lagMax = Duration.seconds(2)
+
+    /// See `PartitionCopy.generation`.
+    let generation: Int64?
+    let position: Offset
+    /// The offset below which the destination has committed the copied batches.
+    let committedEnd: Offset
+    let maxProducerID: Int64
+    let runs: [TransactionRun]
+    let dataEnd: Offset
+    let isLagging: Bool
+    /// The transactional producers that have written to the copied part of the log.
+    let producers: Set<ProducerID>
+    /// See `PartitionCopy.inputTopics`.
+    private(set) var inputTopics: [ProducerID: Set<Identifier>] = [:]
+
+    /// Creates the progress of a partition of `__consumer_offsets`, which the coordinator reads without storing it.
+    package init(_ copy: PartitionCopy, now: Timestamp) {
+        (generation, position, committedEnd) = (copy.generation, copy.position, copy.position)
+        (maxProducerID, runs, dataEnd) = (copy.maxProducerID.rawValue, copy.runs, copy.dataEnd)
+        isLagging = now - copy.caughtUpTime >= Self.lagMax
+        (producers, inputTopics) = (Set(copy.inputTopics.keys), copy.inputTopics)
+    }
+
+    package init(_ report: ClusterMirrorReport.Partition) {
+        generation = report.generation < 0 ? nil : report.generation
+        (position, committedEnd) = (Offset(report.logEndOffset), Offset(report.highWatermark))
+        (maxProducerID, dataEnd) = (report.maxProducerID, Offset(report.dataEndOffset))
+        isLagging = report.lagMs >= Self.lagMax.inMilliseconds
+        runs = report.runs.map { reported in
+            let end = max(reported.firstOffset, reported.endOffset)
+            var run = TransactionRun(
+                of: ProducerID(reported.producerID), epoch: reported.producerEpoch,
+                offsets: Offset(reported.firstOffset)..<Offset(end))
+            run.markerOffset = reported.markerOffset < 0 ? nil : Offset(reported.markerOffset)
+            run.isCommitted = reported.isCommitted
+            return run
+        }
+        producers = Set(report.producers.map { ProducerID($0.producerID) } + runs.map(\.producerID))
+    }
+}
+
+extension ClusterMirrorReport.Run {
+    package init(_ run: TransactionRun) {
+        self.init(
+            producerID: run.producerID.rawValue, producerEpoch: run.producerEpoch,
+            firstOffset: run.offsets.lowerBound.rawValue,
+            endOffset: run.offsets.upperBound.rawValue,
+            markerOffset: run.markerOffset?.rawValue ?? -1, isCommitted: run.isCommitted)
+    }
+}

@@ -1,0 +1,85 @@
+package import Model
+
+/// The readings of one attempt whose requests overlap, and the rule that determines their order (decision 0503).
+///
+/// A cut needs sweeps that the source has executed one after the other. If the coordinator waits for each response,
+/// two sweeps are two round trips apart, which is too coarse for a producer that commits often with transaction
+/// version 1. The coordinator therefore sends a reading every `spacing`, and afterwards keeps only the readings whose
+/// order follows from their times.
+///
+/// A request needs some time to reach a broker, and a response needs some time to return. The rule assumes that the
+/// sum of both times is never more than `margin` below the shortest round trip that was recently measured to any
+/// broker.
+package struct OverlappingSweeps {
+    package enum Reading {
+        case highWatermarks([TopicPartition: Offset])
+        case settledProducers(Set<ProducerID>)
+    }
+
+    /// The latest round trips to the source's brokers.
+    package struct RoundTrips {
+        private static let samplesMax = 100
+
+        private var samples: [Duration] = []
+
+        package init() {}
+
+        package var shortest: Duration { samples.min() ?? .zero }
+
+        package mutating func record(_ roundTrip: Duration) {
+            samples = samples.suffix(Self.samplesMax - 1) + [roundTrip]
+        }
+    }
+
+    private struct Step {
+        let reading: Reading
+        let sent: Instant
+        /// The time of the last broker's response.
+        let received: Instant
+    }
+
+    /// The number of readings. The first reading, the last reading and every second reading are sweeps.
+    package static let readingCount = 9
+    package static let spacing = Duration.milliseconds(25)
+    /// The shortest round trip for which overlapping readings are closer together than consecutive readings.
+    package static let roundTripMin = Duration.milliseconds(30)
+    private static let margin = Duration.milliseconds(10)
+
+    private var steps: [Step] = []
+
+    package init() {}
+
+    package var isComplete: Bool { steps.count == Self.readingCount }
+
+    package mutating func record(_ reading: Reading, sent: Instant, received: Instant) {
+        steps.append(Step(reading: reading, sent: sent, received: received))
+    }
+
+    /// Returns the sweeps that the source has executed one after the other. Each sweep has the producers that were
+    /// settled after the previous returned sweep and before that sweep.
+    package func orderedSweeps(shortestRoundTrip: Duration)
+        -> [(highWatermarks: [TopicPartition: Offset], settled: Set<ProducerID>)]
+    {
+        let travelTime = max(shortestRoundTrip - Self.margin, .zero)
+        func precedes(_ first: Step, _ second: Step) -> Bool {
+            first.sent < second.sent && first.received - second.sent <= travelTime
+        }
+        var result: [(highWatermarks: [TopicPartition: Offset], settled: Set<ProducerID>)] = []
+        var previous: Step?
+        for step in steps.sorted(by: { $0.sent < $1.sent }) {
+            guard case .highWatermarks(let ends) = step.reading,
+                previous.map({ precedes($0, step) }) ?? true
+            else { continue }
+            var settled: Set<ProducerID> = []
+            for listing in steps {
+                guard case .settledProducers(let producers) = listing.reading, let previous,
+                    precedes(previous, listing), precedes(listing, step)
+                else { continue }
+                settled.formUnion(producers)
+            }
+            result.append((ends, settled))
+            previous = step
+        }
+        return result
+    }
+}

@@ -1,0 +1,176 @@
+internal import BackupCore
+package import InternalRecords
+package import Metadata
+package import Model
+
+/// The offsets at which a `--stop` command ends its topics, and the description of that failover (decision 0501).
+///
+/// A topic without transactions ends at the end of its copy. A topic with transactions ends at its cut, unless the
+/// operator chooses to keep all copied records.
+package struct FailoverPlan {
+    /// The longest period of copied records that a failover sets aside without the operator's choice.
+    static let discardedPeriodMax = Duration.seconds(5)
+    /// The largest number of topics in the summary, and of partitions in the line of one producer.
+    private static let linesMax = 20
+
+    /// The selected topics, whose cuts are the offsets at which the failover ends the logs.
+    package private(set) var topics: [MirroredTopic] = []
+    /// A partition whose leader has not reported its log, so that only the partition's cut is known.
+    package private(set) var unreportedPartition: TopicPartition?
+    /// The topics whose leaders have seen records in the source that the copies lack.
+    private(set) var laggingTopics: Set<TopicID> = []
+    private let choice: FailoverChoice
+    /// The copied offsets beyond the cut of each topic with transactions, and the period of these offsets if known.
+    private var excess: [(topic: Identifier, count: Int64, period: Duration?)] = []
+    /// For each producer, the descriptions of the logs in which the producer has records beyond the cut.
+    private var transactionsBeyondCut: [Int64: [String]] = [:]
+
+    /// - Parameter progress: The leaders' reports, including their transactions and timestamp spans.
+    package init(
+        of selected: [MirroredTopic], in mirror: ClusterMirror, choice: FailoverChoice,
+        progress: MirrorProgress, localTime: Timestamp
+    ) {
+        self.choice = choice
+        let clock = progress.coordinatorClock(of: mirror, localTime: localTime)
+        for var topic in selected {
+            let state = topic.state
+            // Until the truncation of a failback has finished, the log has other records than the source.
+            if !state.phase.isDetached, state.phase != .logTruncation,
+                !state.partitions.contains(where: \.keepsOwnRecords)
+            {
+                let cutTime = state.isInCut ? clock.cutTime : Timestamp(state.cutTimeMs)
+                plan(&topic, progress, cutTime: state.hasCut ? cutTime : nil, now: clock.now)
+            }
+            topics.append(topic)
+        }
+    }
+
+    private mutating func plan(
+        _ topic: inout MirroredTopic, _ progress: MirrorProgress, cutTime: Timestamp?,
+        now: Timestamp
+    ) {
+        let reports = topic.state.partitions.indices.compactMap { progress[topic.id, $0] }
+        if let missing = topic.partitionNames.first(where: {
+            progress[topic.id, Int($0.partition)] == nil
+        }) {
+            unreportedPartition = unreportedPartition ?? missing
+        }
+        if reports.contains(where: { $0.sourceEndOffset > $0.logEndOffset }) {
+            laggingTopics.insert(topic.id)
+        }
+        if topic.state.hasTransactions || reports.contains(where: { !$0.producers.isEmpty }) {
+            recordExcess(of: topic, reports, cutTime: cutTime, now: now)
+            guard choice == .keepCopied else { return }
+        } else if topic.name.isRepartitionTopic {
+            // Kafka Streams writes these records again, starting from the group offsets of the cut. The copy may also
+            // have skipped records beyond the cut, because Kafka Streams deletes the records that it has processed.
+            return
+        }
+        for report in reports {
+            var cut = topic.state.partitions[Int(report.index)]
+            // The producers of a report describe the whole log. Otherwise the high watermark is the safer end, because
+            // every replica that can become the leader has reached it.
+            let end = choice == .keepCopied ? report.logEndOffset : report.highWatermark
+            guard end > cut.endOffset else { continue }
+            // A transaction that the cut commits may have its marker in the added records, and the producer's next
+            // transaction must be aborted.
+            let stillOpen = report.producers.filter {
+                (0..<cut.endOffset).contains($0.openTransactionOffset)
+            }
+            cut.committedProducerIDs.removeAll { id in !stillOpen.contains { $0.producerID == id } }
+            cut.endOffset = end
+            topic.state.partitions[Int(report.index)] = cut
+            topic.state.maxProducerID = max(topic.state.maxProducerID, report.maxProducerID)
+        }
+        if let cutTime, reports.allSatisfy(\.isLagMeasured), let lag = reports.map(\.lagMs).max() {
+            topic.state.cutTimeMs = max(cutTime.rawValue, now.rawValue - lag)
+            topic.state.isInCut = false
+        }
+    }
+
+    /// Records what an exact failover would set aside in a topic with transactions.
+    private mutating func recordExcess(
+        of topic: MirroredTopic, _ reports: [ClusterMirrorReport.Partition], cutTime: Timestamp?,
+        now: Timestamp
+    ) {
+        var (count, periods): (Int64, [Duration?]) = (0, [])
+        for report in reports {
+            let cut = topic.state.partitions[Int(report.index)]
+            for producer in report.producers {
+                let isOpen = producer.openTransactionOffset >= 0
+                guard report.logEndOffset > cut.stableOffset,
+                    isOpen || !(0..<cut.stableOffset).contains(producer.lastOffset)
+                else { continue }
+                let aborted =
+                    isOpen ? " (aborted from offset \(producer.openTransactionOffset))" : ""
+                transactionsBeyondCut[producer.producerID, default: []].append(
+                    "\(topic.name)-\(report.index) from offset \(cut.stableOffset)\(aborted)")
+            }
+            guard report.logEndOffset > cut.endOffset else { continue }
+            count += report.logEndOffset - cut.endOffset
+            // The timestamps of the records can be event times, so they serve only if the lag is unknown.
+            if let cutTime, report.isLagMeasured {
+                periods.append(max(now - cutTime - .milliseconds(report.lagMs), .zero))
+            } else {
+                periods.append(
+                    report.timestampSpanMs < 0 ? nil : .milliseconds(report.timestampSpanMs))
+            }
+        }
+        guard count > 0 else { return }
+        let period = periods.contains(nil) ? nil : periods.compactMap { $0 }.max()
+        excess.append((topic.name, count, period))
+    }
+
+    // MARK: Descriptions
+
+    /// The reason why the failover needs the operator's choice, with both choices, or nil if the failover may proceed.
+    package var rejection: String? {
+        guard choice == .automatic else { return nil }
+        let cause: String
+        if excess.contains(where: { $0.period.map { $0 > Self.discardedPeriodMax } ?? true }) {
+            cause =
+                "An exact failover would set aside more than \(Self.seconds(Self.discardedPeriodMax)) of "
+                + "copied records."
+        } else if let partition = unreportedPartition {
+            cause =
+                "Partition \(partition) has no leader that responds, so a failover would set aside an "
+                + "unknown number of its copied records."
+        } else {
+            return nil
+        }
+        return """
+            \(cause) Repeat the command with one of these flags:
+              --exact        End the topics with transactions at their cuts. Every transaction is complete or absent.
+              --keep-copied  Keep all copied records, and abort the open transactions. Transactions after the cut \
+            can be partial, and an application processes their input again.
+            """
+    }
+
+    /// The lines that list the records that the failover sets aside, or the transactions that can be partial.
+    package var summary: [String] {
+        guard choice == .keepCopied else {
+            let lines = excess.map { topic, count, period in
+                "An exact failover sets aside \(count) offset(s) of topic \(topic), which were written "
+                    + "within \(period.map(Self.seconds) ?? "an unknown period") after its cut."
+            }
+            let hint =
+                "martlet set-aside can list and export the records that a failover has set aside."
+            return lines.isEmpty
+                ? ["The failover sets aside no transaction."] : Self.limited(lines) + [hint]
+        }
+        let lines = transactionsBeyondCut.sorted { $0.key < $1.key }.map { producer, logs in
+            "The transactions of producer \(producer) can be partial in "
+                + "\(Self.limited(logs).joined(separator: ", "))."
+        }
+        return lines.isEmpty ? ["No transaction lies beyond the cut."] : lines
+    }
+
+    private static func limited(_ lines: [String]) -> [String] {
+        lines.prefix(linesMax)
+            + (lines.count > linesMax ? ["and \(lines.count - linesMax) more"] : [])
+    }
+
+    private static func seconds(_ duration: Duration) -> String {
+        "\((duration.inMilliseconds + 999) / 1_000) s"
+    }
+}

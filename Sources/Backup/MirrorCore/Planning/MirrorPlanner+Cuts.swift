@@ -1,0 +1,163 @@
+package import BackupCore
+internal import Bytes
+package import InternalRecords
+package import Metadata
+package import Model
+
+/// The decisions that store the cuts, and that advance the log start offsets while no cut can be taken (decisions 0473
+/// and 0501).
+extension MirrorPlanner {
+    /// Returns true if a change from `store` must be written to the metadata log. The time of an unchanged cut is
+    /// stored only once a minute, so that an idle mirror does not fill that log.
+    package func isWorthStoring(_ change: ClusterMirrorChange) -> Bool {
+        guard change.topics.isEmpty else { return true }
+        guard change.cutTimeMs >= 0 else { return false }
+        return change.hasExactOffsets != mirror.hasExactOffsets
+            || Timestamp(change.cutTimeMs) - (mirror.cutTime ?? Timestamp(0)) >= .seconds(60)
+    }
+
+    /// Returns the change that stores new cuts. The partitions that `cut` lacks keep their cuts and group offsets.
+    ///
+    /// - Parameter finishesSwitch: True if the topics in the phase `switching` fail over at this cut.
+    package func store(_ cut: MirrorCut, finishesSwitch: Bool) -> ClusterMirrorChange {
+        var times: [Identifier: Timestamp] = [:]
+        for topic in mirror.topics where topic.state.phase.isCopying {
+            let stored = topic.state.hasCut ? mirror.cutTime(of: topic.state) : nil
+            times[topic.name] = (cut.times[topic.name] ?? stored).map { max($0, Timestamp(0)) }
+        }
+        let newest = times.values.max()
+        let offsets = Dictionary(grouping: cut.groupOffsets, by: \.key.partition.topic)
+        var (changes, detached): ([TopicChange], [MirroredTopic]) = ([], [])
+        for topic in mirror.topics where !topic.state.phase.isDetached {
+            var state = self.state(of: topic, after: cut)
+            if let time = times[topic.name] {
+                (state.hasCut, state.isInCut) = (true, time == newest)
+                if finishesSwitch, state.phase == .switching {
+                    (state.phase, state.isInCut, state.wasSwitched) = (.stopping, false, true)
+                    detached.append(topic)
+                }
+                if !state.isInCut { state.cutTimeMs = time.rawValue }
+            }
+            let stored = image.mirroredGroupOffsets(of: topic.id)
+            let groups = merge(
+                offsets[topic.name] ?? [], of: cut, into: stored, topic: topic.name, state)
+            guard state != topic.state || groups != stored else { continue }
+            changes.append(
+                TopicChange(
+                    name: topic.name, topicID: topic.id.uuid, state: state.encoded(),
+                    groupOffsets: groups == stored ? nil : groups.encoded()))
+        }
+        var result = change(changes, detaching: detached)
+        result.cutTimeMs = newest?.rawValue ?? -1
+        result.hasExactOffsets =
+            cut.partitions.isEmpty ? mirror.hasExactOffsets : cut.hasExactOffsets
+        return result
+    }
+
+    /// Returns a topic's state with the new cuts of its partitions.
+    private func state(of topic: MirroredTopic, after cut: MirrorCut) -> MirroredTopicState {
+        var state = topic.state
+        for (index, partition) in topic.partitionNames.enumerated() {
+            guard var new = cut.partitions[partition] else { continue }
+            let old = state.partitions[index]
+            new.logStartOffset = max(new.logStartOffset, old.logStartOffset)
+            new.sharedEndOffset = old.sharedEndOffset
+            (state.partitions[index], state.isOmitted) = (new, false)
+            if new != old || !state.hasCut {
+                state.maxProducerID = max(state.maxProducerID, cut.maxProducerID)
+            }
+        }
+        if cut.transactionalTopics.contains(topic.name), !state.partitions[0].keepsOwnRecords {
+            state.hasTransactions = true
+        }
+        if cut.omittedTopics.contains(topic.name) { state.isOmitted = true }
+        return state
+    }
+
+    /// Returns the group offsets of one topic after a cut.
+    ///
+    /// Each new offset is clamped to the range from the cut's log start offset to the cut's end offset. The lower bound
+    /// is needed because an application may have deleted records after an offset commit that the cut does not include.
+    /// An offset below the log start offset would make the group reset its position.
+    private func merge(
+        _ new: [(key: GroupPartition, value: GroupOffset)], of cut: MirrorCut,
+        into stored: MirroredGroupOffsets, topic: Identifier, _ state: MirroredTopicState
+    ) -> MirroredGroupOffsets {
+        var groups: [Identifier: [Int32: MirroredGroupOffsets.Partition]] = [:]
+        for group in stored.groups {
+            for entry in group.partitions
+            where cut.lacksGroups || cut.partitions[TopicPartition(topic, entry.index)] == nil {
+                groups[group.groupID, default: [:]][entry.index] = entry
+            }
+        }
+        let selected = Set(new.map(\.key.group)).filter(settings.selects(group:))
+        // A negative offset means that the group has no position.
+        for (key, value) in new where selected.contains(key.group) && value.offset >= .zero {
+            let index = key.partition.partition
+            let log = state.partitions[Int(index)]
+            groups[key.group, default: [:]][index] = .init(
+                index: index,
+                offset: min(max(value.offset.rawValue, log.logStartOffset), log.endOffset),
+                metadata: value.metadata.truncated(toBytes: Int(Int16.max)))
+        }
+        return MirroredGroupOffsets(
+            groups: groups.sorted { $0.key < $1.key }.map { id, partitions in
+                .init(groupID: id, partitions: partitions.values.sorted { $0.index < $1.index })
+            })
+    }
+
+    /// Returns the message that explains why a topic that is not being copied stops the cuts of other topics.
+    package static func explanation(ofNotCopied topic: MirroredTopic) -> String {
+        let state = topic.state
+        let cause =
+            "Topic \(topic.name) is in the state \(state.phase.name) and takes part in transactions, so a "
+            + "cut without that topic could contain a part of a transaction."
+        guard state.phase == .failed else { return cause }
+        let canPause = phase(after: .pause, of: state) != nil
+        let remedy = canPause ? "pause it with --pause" : "cancel its failback with --stop"
+        return "\(cause) To continue without that topic, \(remedy)."
+    }
+
+    /// Returns the change that moves the log start offsets of the stored cut toward those of the source, or nil if no
+    /// offset can move. Without this change, a full disk would prevent the cuts that free its space.
+    ///
+    /// A failover returns to the stored cut, so the log keeps the records that a group has consumed since that cut.
+    ///
+    /// - Parameters:
+    ///   - starts: The source's log start offsets.
+    ///   - offsets: The committed offsets of the source's groups, which must be read after `starts`.
+    package func advanceLogStarts(
+        of topics: [MirroredTopic], to starts: [TopicPartition: Offset],
+        offsets: [GroupPartition: GroupOffset], progress: MirrorProgress
+    ) -> ClusterMirrorChange? {
+        let current = Dictionary(
+            grouping: offsets.filter { settings.selects(group: $0.key.group) },
+            by: \.key.partition)
+        let changes = topics.compactMap { topic -> TopicChange? in
+            var state = topic.state
+            var stored: [Int: [Identifier: Int64]] = [:]
+            for group in image.mirroredGroupOffsets(of: topic.id).groups {
+                for entry in group.partitions {
+                    stored[Int(entry.index), default: [:]][group.groupID] = entry.offset
+                }
+            }
+            for (index, partition) in topic.partitionNames.enumerated() {
+                // If the source has deleted records that were not copied, the topic fails and keeps its records.
+                guard let start = starts[partition]?.rawValue,
+                    start <= progress[topic.id, index]?.logEndOffset ?? -1
+                else { continue }
+                let cut = state.partitions[index]
+                var needed = stored[index] ?? [:]
+                for (key, value) in current[partition] ?? [] {
+                    let offset = needed[key.group] ?? cut.logStartOffset
+                    needed[key.group] = value.offset.rawValue > offset ? offset : nil
+                }
+                let limit = min(start, cut.stableOffset, needed.values.min() ?? .max)
+                state.partitions[index].logStartOffset = max(cut.logStartOffset, limit)
+            }
+            guard state != topic.state else { return nil }
+            return TopicChange(name: topic.name, topicID: topic.id.uuid, state: state.encoded())
+        }
+        return changes.isEmpty ? nil : change(changes)
+    }
+}

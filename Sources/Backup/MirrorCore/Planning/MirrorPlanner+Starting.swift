@@ -1,0 +1,392 @@
+internal import BackupCore
+internal import Bytes
+package import InternalRecords
+internal import Metadata
+package import Model
+
+/// The decisions that add topics to a mirror, which include a failback and the resumption after a drill.
+extension MirrorPlanner {
+    /// A source topic that the mirror is about to copy, with its metadata and configs.
+    package struct Candidate {
+        package let name: Identifier
+        let topic: SourceTopic
+        let configs: SourceTopicConfigs
+        /// The source's high watermarks, which are needed only if this cluster already has the topic.
+        let logEnds: [Int64]
+
+        package init(
+            _ name: Identifier, _ topic: SourceTopic, _ configs: SourceTopicConfigs,
+            logEnds: [Int64] = []
+        ) {
+            (self.name, self.topic, self.configs, self.logEnds) = (name, topic, configs, logEnds)
+        }
+    }
+
+    /// The change of a `--start` command, and its description.
+    package struct StartPlan {
+        package var change = ClusterMirrorChange()
+        /// For each topic that changes its direction, a line about the writes of both sites and about the groups.
+        package var summary: [String] = []
+        /// The reason why the command needs the operator's consent, or nil if the command may proceed.
+        package var rejection: String?
+        /// True if a topic fails back after an unplanned failover.
+        package var isFailback = false
+    }
+
+    /// The largest number of unprotected topics that the mirror's definition stores.
+    private static let unprotectedTopicsMax = 100
+    /// The largest number of groups in the description of one topic.
+    private static let listedGroupsMax = 10
+
+    /// Returns true if a `--start` command must also add the topic of the schema registry to the mirror. Records refer
+    /// to their schemas by ID, so they are unreadable without that topic.
+    package func impliesSchemas(_ command: ClusterMirrorCommand) throws(MirrorError) -> Bool {
+        let definition = mirror.definition
+        let lists = [
+            command.topics, command.excludedTopics, definition.includedTopics,
+            definition.excludedTopics,
+        ]
+        for list in lists where try NamePatterns(list).matches(SchemaIDs.topic) { return false }
+        return true
+    }
+
+    /// Returns the source's topics that a `--start` command selects. Throws if the command names a missing topic. The
+    /// topic of the schema registry may be missing, because the first registry creates it.
+    package func topics(toStartFor command: ClusterMirrorCommand, among names: [Identifier])
+        throws(MirrorError) -> [Identifier]
+    {
+        let included = try NamePatterns(command.topics)
+        let excluded = try NamePatterns(command.excludedTopics)
+        if let name = included.literals.sorted().first(where: { $0.text.hasPrefix("__") }) {
+            throw MirrorError("Topic \(name) is internal, and cannot be mirrored.")
+        }
+        if let name = included.literals.subtracting(names + [SchemaIDs.topic]).sorted().first {
+            throw MirrorError("The source has no topic \(name), or denies DESCRIBE on that topic.")
+        }
+        let earlier = try NamePatterns(exclusions(remainingAfter: command))
+        return names.filter {
+            !$0.text.hasPrefix("__") && included.matches($0) && !excluded.matches($0)
+                && (included.literals.contains($0) || !earlier.matches($0))
+        }.sorted()
+    }
+
+    /// Returns the mirror's exclusions without the patterns that a `--start` command repeats in `--topics`.
+    private func exclusions(remainingAfter command: ClusterMirrorCommand) -> [String] {
+        mirror.definition.excludedTopics.filter { !command.topics.contains($0) }
+    }
+
+    /// Plans the change that starts to mirror topics, and that adds the command's patterns to the mirror.
+    ///
+    /// - Parameters:
+    ///   - progress: The log end offsets and the groups of the destination's topics that have the candidates' names.
+    ///   - defaultReplicationFactor: The destination's `default.replication.factor`.
+    package func start(
+        _ candidates: [Candidate], for command: ClusterMirrorCommand, progress: MirrorProgress,
+        defaultReplicationFactor: Int, now: Timestamp
+    ) throws(MirrorError) -> StartPlan {
+        var (plan, changes): (StartPlan, [TopicChange]) = (StartPlan(), [])
+        for candidate in candidates {
+            var state = initialState(of: candidate, now: now)
+            guard let existing = image.topic(named: candidate.name) else {
+                try checkCycle(candidate)
+                changes.append(create(candidate, state, defaultReplicationFactor))
+                continue
+            }
+            let ownership = try ownership(of: existing, candidate, progress)
+            switch ownership.start(isConfirmed: command.isConfirmed) {
+            case .keep: continue
+            case .rejectCycle: throw Self.cycleError(candidate.name)
+            case .rejectFencedSource:
+                throw MirrorError(
+                    "Topic \(candidate.name) has been switched to this cluster, and is read-only in the "
+                        + "source. To move the topic back, start a mirror of this cluster in the other "
+                        + "cluster, and switch that mirror.")
+            case .adoptIfEmpty:
+                // A cycle through a third cluster also has unrelated topics, and deleting the topic would be wrong.
+                try checkCycle(candidate)
+                try checkIsEmpty(existing, progress)
+                state.phase = .logTruncation
+            case .requireConsent(let failover):
+                plan.rejection = plan.rejection ?? Self.rejection(of: candidate.name, failover)
+                fallthrough
+            case .align(let failover):
+                try align(&state, of: candidate.name, after: failover, now: now)
+                plan.summary.append(describe(failover, of: existing, progress))
+                if failover.promoted == .remote, !failover.state.wasSwitched {
+                    plan.isFailback = true
+                }
+            }
+            changes.append(try adopt(existing, as: candidate, state))
+        }
+        var definition = mirror.definition
+        definition.includedTopics += command.topics.filter {
+            !mirror.definition.includedTopics.contains($0)
+        }
+        let remaining = exclusions(remainingAfter: command)
+        definition.excludedTopics =
+            remaining + command.excludedTopics.filter { !remaining.contains($0) }
+        let updated = try MirrorSettings(definition)
+        definition.unprotectedTopics.removeAll { !updated.selects(topic: $0) }
+        plan.change = change(changes)
+        plan.change.definition = definition.encoded()
+        return plan
+    }
+
+    /// Returns the change that adds a topic which the mirror's patterns select. The change creates the topic, or adopts
+    /// an empty topic of the same name.
+    ///
+    /// - Parameter isNew: True if the source has created the topic after the newest cut. The topic was then empty at
+    ///   that cut, so it is part of that cut, and no later cut may omit it. A running application may already have
+    ///   written to the topic in a transaction.
+    package func discover(
+        _ candidate: Candidate, isNew: Bool = true, progress: MirrorProgress,
+        defaultReplicationFactor: Int, now: Timestamp
+    ) throws(MirrorError) -> ClusterMirrorChange {
+        try checkCycle(candidate)
+        var state = initialState(of: candidate, now: now)
+        state.isInCut = isNew && mirror.topics.contains(where: \.state.isInCut)
+        guard let existing = image.topic(named: candidate.name) else {
+            return change([create(candidate, state, defaultReplicationFactor)])
+        }
+        try checkOwner(of: existing)
+        try checkIsEmpty(existing, progress)
+        state.phase = .logTruncation
+        return change([try adopt(existing, as: candidate, state)])
+    }
+
+    /// Returns the source's topics that the mirror's patterns select, and that no mirror of this cluster copies or has
+    /// failed over.
+    package func missingTopics(among source: [Identifier: SourceTopic]) -> [Identifier] {
+        Set(source.keys).subtracting(mirror.topics.map(\.name)).filter { name in
+            guard settings.selects(topic: name) else { return false }
+            let state = image.topicID(named: name).flatMap(image.mirroredTopic)?.state
+            return state?.sourceClusterID != mirror.definition.sourceClusterID
+                || state?.sourceTopicID != source[name]?.id.uuid
+        }.sorted()
+    }
+
+    /// The source's topics that the mirror's patterns select but that the mirror cannot copy.
+    package var unprotectedTopics: [Identifier] {
+        let mirrored = Set(mirror.topics.map(\.name))
+        return mirror.definition.unprotectedTopics.filter { !mirrored.contains($0) }
+    }
+
+    /// Returns the change that stores the names of the unprotected topics, or nil if the names are stored already. A
+    /// failover reports these topics, and cannot read their names from the source.
+    package func record(unprotected names: [Identifier]) -> ClusterMirrorChange? {
+        var definition = mirror.definition
+        definition.unprotectedTopics = Array(names.prefix(Self.unprotectedTopicsMax))
+        guard definition != mirror.definition else { return nil }
+        var result = change([])
+        result.definition = definition.encoded()
+        return result
+    }
+
+    private func upstreamClusters(of candidate: Candidate) -> [String] {
+        guard let state = candidate.configs.mirrorState, state.phase != .stopped else { return [] }
+        return [state.sourceClusterID] + state.upstreamClusterIDs
+    }
+
+    private func checkCycle(_ candidate: Candidate) throws(MirrorError) {
+        guard upstreamClusters(of: candidate).contains(clusterID) else { return }
+        throw Self.cycleError(candidate.name)
+    }
+
+    private static func cycleError(_ topic: Identifier) -> MirrorError {
+        MirrorError(
+            "Mirroring topic \(topic) would form a cycle, because the source mirrors that topic from "
+                + "this cluster. For a failback, first fail over at the source with --stop or --switch."
+        )
+    }
+
+    private func initialState(of candidate: Candidate, now: Timestamp) -> MirroredTopicState {
+        var state = MirroredTopicState(
+            mirrorName: mirror.name, sourceClusterID: mirror.definition.sourceClusterID,
+            sourceTopicID: candidate.topic.id.uuid,
+            upstreamClusterIDs: upstreamClusters(of: candidate), cutTimeMs: now.rawValue,
+            partitions: Array(repeating: .init(), count: candidate.topic.partitionCount))
+        state.phase = .mirroring
+        return state
+    }
+
+    private func create(
+        _ candidate: Candidate, _ state: MirroredTopicState, _ defaultReplicationFactor: Int
+    ) -> TopicChange {
+        let factor =
+            settings.replicationFactor
+            ?? min(
+                max(candidate.topic.replicationFactor, defaultReplicationFactor),
+                image.allBrokers.count)
+        return TopicChange(
+            name: candidate.name, replicationFactor: Int16(clamping: factor),
+            state: state.encoded(),
+            minLeaderEpoch: Self.leaderEpoch(above: candidate.topic),
+            configs: configChanges(of: candidate.name, to: candidate.configs).changes)
+    }
+
+    // MARK: Existing topics
+
+    private func checkOwner(of topic: TopicImage) throws(MirrorError) {
+        guard let state = image.mirroredTopic(topic.id)?.state, state.phase != .stopped,
+            state.mirrorName != mirror.name
+        else { return }
+        throw MirrorError("Topic \(topic.name) already belongs to mirror \(state.mirrorName).")
+    }
+
+    private func logEnds(of topic: TopicImage, _ progress: MirrorProgress) throws(MirrorError)
+        -> [Int64]
+    {
+        guard let reports = progress.all(of: topic.id, count: topic.partitionCount) else {
+            throw MirrorError(
+                "Topic \(topic.name) already exists in this cluster, and not all of its leaders respond.",
+                code: .leaderNotAvailable)
+        }
+        return reports.map(\.logEndOffset)
+    }
+
+    private func checkIsEmpty(_ topic: TopicImage, _ progress: MirrorProgress) throws(MirrorError) {
+        guard try logEnds(of: topic, progress).contains(where: { $0 > 0 }) else { return }
+        throw MirrorError(
+            "Topic \(topic.name) already has other data in this cluster. To copy the source's topic, "
+                + "first delete \(topic.name) in this cluster. Otherwise, exclude it with --exclude."
+        )
+    }
+
+    private func ownership(of topic: TopicImage, _ candidate: Candidate, _ progress: MirrorProgress)
+        throws(MirrorError) -> TopicOwnership
+    {
+        try checkOwner(of: topic)
+        let state = image.mirroredTopic(topic.id)?.state
+        // A topic of this mirror stays as it is, even if its leaders are offline or the source has recreated it.
+        guard state?.phase ?? .stopped == .stopped else { return .mirroring(source: .remote) }
+        let configs = image.dictionary(of: ConfigResource(.topic, topic.name))
+        return TopicOwnership(
+            local: .init(
+                clusterID: clusterID, topicID: topic.id.uuid, mirrorState: state,
+                logEnds: try logEnds(of: topic, progress),
+                isFenced: SourceTopicConfigs.fence.allSatisfy { configs[$0.key] == $0.value }),
+            remote: .init(
+                clusterID: mirror.definition.sourceClusterID, topicID: candidate.topic.id.uuid,
+                mirrorState: candidate.configs.mirrorState, logEnds: candidate.logEnds,
+                isFenced: candidate.configs.isFenced))
+    }
+
+    /// Returns true if a topic has failed over to this cluster, and its former source has records beyond the cut.
+    /// Throws if a leader of the topic has not reported.
+    package func hasDiverged(from candidate: Candidate, _ progress: MirrorProgress)
+        throws(MirrorError) -> Bool
+    {
+        guard let topic = image.topic(named: candidate.name),
+            case .diverged(let failover) = try ownership(of: topic, candidate, progress)
+        else { return false }
+        return failover.promoted == .local
+    }
+
+    /// Prepares the state in which the leaders verify the records that both sites have shared since `failover`.
+    private func align(
+        _ state: inout MirroredTopicState, of name: Identifier,
+        after failover: TopicOwnership.Failover, now: Timestamp
+    ) throws(MirrorError) {
+        let origin = failover.state
+        if failover.promoted == .remote, origin.hasFailedOverUncopied, failover.localWrites > 0 {
+            throw MirrorError(
+                "Topic \(name) has failed over before its first copy was complete, so a failback would "
+                    + "set aside all of its records in this cluster. To copy the source's topic, first "
+                    + "delete \(name) in this cluster.")
+        }
+        let unlimited = MirroredTopicState.PartitionCut.unlimited
+        (state.phase, state.cutTimeMs) = (.logAlignment, max(origin.cutTimeMs, 0))
+        // The former source of a switch has no divergent output, so its group offsets remain valid.
+        if failover.promoted == .local || !origin.wasSwitched {
+            state.failbackTimeMs = now.rawValue
+        }
+        for index in state.partitions.indices {
+            // Kafka Streams may have deleted records of a repartition topic that the source has not processed yet.
+            let isShared = index < origin.partitions.count && !name.isRepartitionTopic
+            state.partitions[index] = .init(
+                endOffset: unlimited, stableOffset: unlimited,
+                committedProducerIDs: isShared ? origin.partitions[index].committedProducerIDs : [],
+                sharedEndOffset: isShared ? failover.sharedEnd(ofPartition: index) : 0)
+        }
+    }
+
+    private static func rejection(of topic: Identifier, _ failover: TopicOwnership.Failover)
+        -> String
+    {
+        let cause =
+            failover.remoteWrites > 0
+            ? "Both clusters have taken writes to topic \(topic) since its failover."
+            : "Only this cluster has taken writes to topic \(topic) since its failover."
+        return
+            "\(cause) The command would set aside this cluster's writes, and make the topic read-only here. "
+            + "If the applications use this cluster, start the mirror in the other cluster instead. If they "
+            + "use the other cluster, repeat the command with --yes."
+    }
+
+    private func describe(
+        _ failover: TopicOwnership.Failover, of topic: TopicImage, _ progress: MirrorProgress
+    ) -> String {
+        let all = progress.reports.flatMap(\.groups).filter { $0.topicID == topic.id.uuid }
+        let groups = Set(all.map(\.groupID)).sorted().map(\.text)
+        let more =
+            groups.count > Self.listedGroupsMax
+            ? " and \(groups.count - Self.listedGroupsMax) more" : ""
+        let moved = groups.prefix(Self.listedGroupsMax).joined(separator: ", ") + more
+        return
+            "Topic \(topic.name): since the cut, this cluster has written \(failover.localWrites) offset(s), "
+            + "and the source has written \(failover.remoteWrites)."
+            + (failover.localWrites > 0 ? " The mirror sets aside this cluster's writes." : "")
+            + (groups.isEmpty ? "" : " These groups can move: \(moved).")
+    }
+
+    /// Returns the change that starts mirroring into an existing topic.
+    private func adopt(_ topic: TopicImage, as candidate: Candidate, _ state: MirroredTopicState)
+        throws(MirrorError) -> TopicChange
+    {
+        let name = candidate.name
+        try checkCycle(candidate)
+        guard topic.partitionCount <= candidate.topic.partitionCount else {
+            throw MirrorError(
+                "Topic \(name) already exists in this cluster with \(topic.partitionCount) partitions, "
+                    + "but has \(candidate.topic.partitionCount) in the source. Add the missing partitions in "
+                    + "the source, or delete \(name) and its records in this cluster.")
+        }
+        // A switch may have made this topic read-only. The other configs follow once the shared records are verified.
+        let unfencing = configChanges(of: name, to: candidate.configs).changes.filter {
+            SourceTopicConfigs.fence[$0.name] != nil
+        }
+        return TopicChange(
+            name: name, topicID: topic.id.uuid, state: state.encoded(),
+            groupOffsets: MirroredGroupOffsets().encoded(),
+            minLeaderEpoch: Self.leaderEpoch(above: candidate.topic), configs: unfencing)
+    }
+
+    /// Returns a warning if the patterns of a failback match a topic that only this cluster has. If that topic was
+    /// created after the failover's cut, it can keep one part of a transaction whose other parts are set aside.
+    package func warning(aboutFailback command: ClusterMirrorCommand, sourceTopics: Set<Identifier>)
+        throws(MirrorError) -> String?
+    {
+        let (included, excluded) = (
+            try NamePatterns(command.topics), try NamePatterns(command.excludedTopics)
+        )
+        var names: [Identifier] = []
+        image.forEachTopic { names.append($0.name) }
+        names.removeAll {
+            $0.text.hasPrefix("__") || sourceTopics.contains($0) || !included.matches($0)
+                || excluded.matches($0)
+        }
+        guard let first = names.first else { return nil }
+        let others = names.count > 1 ? " and \(names.count - 1) other topic(s)" : ""
+        return
+            "The source lacks topic \(first)\(others), which the failback leaves unchanged. A topic that was "
+            + "created after the failover's cut can contain a part of a transaction. Delete such a topic in "
+            + "this cluster before you move the applications back."
+    }
+}
+
+extension MirroredTopicState {
+    /// True if the topic has failed over during its first copy, and therefore shares no record with its source.
+    fileprivate var hasFailedOverUncopied: Bool {
+        phase == .stopped && cutTimeMs < 0 && partitions.allSatisfy { $0.endOffset == 0 }
+    }
+}

@@ -1,0 +1,161 @@
+package import InternalRecords
+package import Model
+
+/// The state machine that determines which of two sites owns a topic, and whether a command may change the direction
+/// of its mirror (decision 0502).
+///
+/// Neither site stores this state. It follows from the mirror states and the log end offsets of both sites.
+///
+///     unrelated ──start──► mirroring ──stop, switch──► failedOver ──the former source takes a write──► diverged
+///                              ▲                           │                                              │
+///                              └────────── start, in either direction ────────────────────────────────────┘
+///
+/// A start in the former source is a *failback*. A start in the site that has failed over *resumes* the mirror, for
+/// example after a drill. In both cases the starting site sets aside the records that it has written since the cut.
+package enum TopicOwnership: Equatable {
+    /// The sites share no records.
+    case unrelated
+    /// The other site's topic is a read-only copy of the topic in `source`.
+    case mirroring(source: Site)
+    /// The former source has taken no write since the cut.
+    case failedOver(Failover)
+    /// The former source has records beyond the cut.
+    case diverged(Failover)
+
+    package enum Site: Sendable {
+        /// The cluster that executes the command.
+        case local
+        case remote
+    }
+
+    /// The topic in one site.
+    package struct Observation {
+        let clusterID: String
+        let topicID: UUID
+        let mirrorState: MirroredTopicState?
+        let logEnds: [Int64]
+        /// True if the topic has the read-only configs of a switch.
+        let isFenced: Bool
+
+        package init(
+            clusterID: String, topicID: UUID, mirrorState: MirroredTopicState?, logEnds: [Int64],
+            isFenced: Bool = false
+        ) {
+            (self.clusterID, self.topicID, self.mirrorState) = (clusterID, topicID, mirrorState)
+            (self.logEnds, self.isFenced) = (logEnds, isFenced)
+        }
+
+        /// Returns the mirror state if this topic is or was a copy of `other`.
+        fileprivate func state(asCopyOf other: Observation) -> MirroredTopicState? {
+            guard let state = mirrorState, state.isWellFormed, state.sourceTopicID == other.topicID,
+                state.sourceClusterID == other.clusterID
+            else { return nil }
+            return state
+        }
+    }
+
+    /// The latest failover between the two sites.
+    package struct Failover: Equatable {
+        /// The site that the failover has made writable.
+        package let promoted: Site
+        /// The mirror state of the promoted site.
+        let state: MirroredTopicState
+        /// The number of offsets that only the local site has.
+        package let localWrites: Int64
+        /// The number of offsets that only the remote site has.
+        package let remoteWrites: Int64
+        /// True if the former source is still read-only because of a switch.
+        let isSourceFenced: Bool
+
+        /// The end of the records that both sites share in a partition.
+        func sharedEnd(ofPartition index: Int) -> Int64 { state.sharedRange(of: index).end }
+    }
+
+    /// The result of a command that makes the local topic a copy of the remote topic.
+    package enum StartDecision: Equatable {
+        /// The local topic is already such a copy.
+        case keep
+        /// The sites share no records, so the local topic must be empty.
+        case adoptIfEmpty
+        /// The local topic is aligned with the remote topic.
+        case align(Failover)
+        /// The alignment would set aside records, and the operator has not agreed to that.
+        case requireConsent(Failover)
+        /// The remote topic is a copy of the local topic.
+        case rejectCycle
+        /// The remote topic is read-only, so neither site would accept writes.
+        case rejectFencedSource
+    }
+
+    package init(local: Observation, remote: Observation) {
+        let (own, other) = (local.state(asCopyOf: remote), remote.state(asCopyOf: local))
+        if let own, own.phase != .stopped {
+            self = .mirroring(source: .remote)
+        } else if let other, other.phase != .stopped {
+            self = .mirroring(source: .local)
+        } else if let other, other.failoverEpoch > local.mirrorState?.failoverEpoch ?? -1 {
+            self.init(other, promoted: .remote, local: local, remote: remote)
+        } else if let own {
+            self.init(own, promoted: .local, local: local, remote: remote)
+        } else {
+            self = .unrelated
+        }
+    }
+
+    private init(
+        _ state: MirroredTopicState, promoted: Site, local: Observation, remote: Observation
+    ) {
+        let (new, former) = promoted == .local ? (local, remote) : (remote, local)
+        // A read-only topic still receives the abort markers of transactions that have no records.
+        let isFenced = state.wasSwitched && former.isFenced
+        var (newWrites, formerWrites): (Int64, Int64) = (0, 0)
+        for index in 0..<max(new.logEnds.count, former.logEnds.count) {
+            let newEnd = index < new.logEnds.count ? new.logEnds[index] : 0
+            let formerEnd = index < former.logEnds.count ? former.logEnds[index] : 0
+            let (recorded, markerCount) = state.sharedRange(of: index)
+            // A site that has lost records no longer shares them.
+            let shared = min(recorded, newEnd, formerEnd)
+            newWrites.addSaturating(newEnd - shared - min(markerCount, max(0, newEnd - recorded)))
+            formerWrites.addSaturating((isFenced ? min(formerEnd, recorded) : formerEnd) - shared)
+        }
+        let failover = Failover(
+            promoted: promoted, state: state,
+            localWrites: promoted == .local ? newWrites : formerWrites,
+            remoteWrites: promoted == .local ? formerWrites : newWrites, isSourceFenced: isFenced)
+        self = formerWrites > 0 ? .diverged(failover) : .failedOver(failover)
+    }
+
+    /// Decides a command that makes the local topic a copy of the remote topic.
+    ///
+    /// - Parameter isConfirmed: True if the operator has agreed that the command sets aside records.
+    package func start(isConfirmed: Bool) -> StartDecision {
+        switch self {
+        case .unrelated: return .adoptIfEmpty
+        case .mirroring(let source): return source == .remote ? .keep : .rejectCycle
+        case .failedOver(let failover), .diverged(let failover):
+            if failover.promoted == .local, failover.isSourceFenced { return .rejectFencedSource }
+            return failover.localWrites == 0 || isConfirmed
+                ? .align(failover) : .requireConsent(failover)
+        }
+    }
+}
+
+extension MirroredTopicState {
+    /// Returns the end of the records that a stopped topic shares with its former source in one partition, and the
+    /// number of markers that the failover has appended there.
+    fileprivate func sharedRange(of index: Int) -> (end: Int64, markerCount: Int64) {
+        guard index < partitions.count else { return (0, 0) }
+        let cut = partitions[index]
+        // A cancelled alignment has no failover epoch, and its log ends with the site's own records.
+        guard failoverEpoch >= 0 else { return (cut.sharedEndOffset, 0) }
+        return (cut.endOffset, max(0, cut.failoverMarkerCount))
+    }
+}
+
+extension Int64 {
+    /// Adds a count that was derived from another cluster's offsets, and that can therefore be arbitrarily large.
+    fileprivate mutating func addSaturating(_ count: Int64) {
+        let (sum, overflow) = addingReportingOverflow(count)
+        self = overflow ? .max : sum
+    }
+}

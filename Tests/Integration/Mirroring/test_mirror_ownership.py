@@ -1,0 +1,87 @@
+"""The commands that change the direction of a mirror, and the topics that both clusters create."""
+
+import shlex
+
+from confluent_kafka import Producer
+
+from support.cluster import run
+from support.console.console_data import client_settings, commit, committed
+from support.storage.backups import LIMIT, read
+from support.storage.mirrors import Mirror, MirrorTestCase, new_cluster, raw_batches, write
+
+
+class Ownership(MirrorTestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.source, cls.destination = (cls.enterClassContext(new_cluster(number)).start(LIMIT) for number in (0, 1))
+
+    def mirror(self, topics):
+        mirror = self.start_mirror(self.source, self.destination, topics)
+        self.addCleanup(mirror.tool, "--stop", "--topics", ".*", "--exact", check=False)
+        return mirror
+
+    def values(self, cluster, topic):
+        return b"".join(record[2] for record in read(cluster, topic))
+
+    def test_a_drill_resumes_without_changing_the_source(self):
+        self.source.create_topic("drill", 1)
+        write(self.source, "drill", "ab")
+        # The failover aborts this transaction in the destination, and the source commits it later.
+        producer = Producer(client_settings(self.source, transactional_id="drilling"))
+        producer.init_transactions(LIMIT)
+        producer.begin_transaction()
+        producer.produce("drill", "c")
+        producer.flush(LIMIT)
+        mirror = self.mirror("drill")
+        self.wait_for_cut(mirror, "drill", [3])
+        mirror.tool("--stop", "--topics", "drill")
+        producer.commit_transaction(LIMIT)
+        commit(self.source, ["billing"], "drill", [3])
+
+        # A failback would set aside the writes of the live source.
+        reverse = Mirror(self.destination, self.source).create()
+        self.assertRegex(reverse.error_of("--start", "--topics", "drill"), "(?s)Only this cluster.*billing")
+        mirror.tool("--start", "--topics", "drill")
+        self.wait_for_cut(mirror, "drill", [4])
+        self.assertEqual(self.values(self.destination, "drill"), b"abc")
+
+        mirror.tool("--stop", "--topics", "drill")
+        write(self.destination, "drill", "xyz")
+        commit(self.destination, ["billing"], "drill", [7])
+        self.assertIsNone(write(self.source, "drill", "d"))
+        self.assertIn("Both clusters have taken writes", mirror.error_of("--start", "--topics", "drill"))
+        preview = mirror.tool("--start", "--topics", "drill", "--yes", "--dry-run").stdout
+        self.assertIn("this cluster has written 3 offset(s), and the source has written 1.", preview)
+        self.assertEqual(self.values(self.destination, "drill"), b"abcxyz")
+        mirror.tool("--start", "--topics", "drill", "--yes")
+        self.wait_for_cut(mirror, "drill", [5])
+        self.assertEqual(*(raw_batches(cluster.nodes[1], "drill") for cluster in (self.source, self.destination)))
+        self.until("the group offset", lambda: committed(self.destination, "billing") == [3])
+
+    def test_the_dry_run_of_a_switch_prints_the_command_that_makes_the_source_writable(self):
+        self.source.create_topic("staying", 1, max_message_bytes=400000)
+        mirror = self.mirror("staying")
+        preview = mirror.tool("--switch", "--topics", "staying", "--dry-run").stdout
+        self.assertEqual(mirror.topic("staying")["state"], "MIRRORING")
+        describe = "configs", "--describe", "--topic", "staying"
+        before = self.admin(self.source, *describe)
+        mirror.tool("--switch", "--topics", "staying")
+        self.assertIsNotNone(write(self.source, "staying", "a"))
+        (command,) = (line for line in preview.splitlines() if "martlet configs" in line)
+        run(*shlex.split(command)[1:])
+        self.until("the former configs", lambda: self.admin(self.source, *describe) == before)
+
+    def test_an_empty_topic_is_adopted_and_a_topic_with_other_data_fails_the_failover(self):
+        mirror = self.mirror("both-.*")
+        for cluster in (self.destination, self.source):
+            cluster.create_topic("both-empty", 1)
+        write(self.source, "both-empty", "ab")
+        self.wait_for_cut(mirror, "both-empty", [2])
+
+        self.destination.create_topic("both-used", 1)
+        write(self.destination, "both-used", "x")
+        self.source.create_topic("both-used", 1)
+        self.until("the problem", lambda: "both-used is selected but not" in str(mirror.describe()["problems"]))
+        self.assertFalse(mirror.describe()["exactlyOnce"])
+        self.assertIn("both-used was selected but not protected", mirror.error_of("--stop", "--topics", ".*"))
+        self.assertEqual([self.values(self.destination, topic) for topic in ("both-empty", "both-used")], [b"ab", b"x"])
