@@ -153,6 +153,7 @@ package final class BrokerLifecycleManager {
     func start(after run: PreviousBrokerRun, as incarnationID: UUID) {
         registration.previousEpoch = run.epoch
         registration.previousRun = run
+        if run.isCleanShutdown { node.replicaHistory.recordCleanShutdown() }
         registration.incarnationID = incarnationID
         registrationDeadline = loop.now + node.configuration.registrationTimeout
         register()

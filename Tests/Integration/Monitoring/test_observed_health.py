@@ -1,15 +1,21 @@
 """`status`, `doctor` and the console report only the health that they have observed (decision 0151)."""
 
 import json
+import time
 import unittest
+
+from confluent_kafka import ConsumerGroupTopicPartitions, TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from support.cluster import PORT_BASE, Cluster, run
 from support.connect.databases import eventually
 from support.console.console_client import ConsoleClient
+from support.security.certificates import encrypt
+from support.tcp_proxy import LatencyProxy, StallingProxy
 
 
-def status(servers):
-    done = run("status", "--bootstrap-server", servers, "--json", check=False)
+def status(servers, *options):
+    done = run("status", "--bootstrap-server", servers, "--json", *options, check=False)
     return done.returncode, json.loads(done.stdout)
 
 
@@ -55,6 +61,7 @@ class LostQuorum(HealthCase):
             self.assertEqual(done.returncode, 3)
             self.assertRegex(done.stdout, r"Metadata: from broker 1, \d+\.\d s old \(stale\)")
             self.assertNotIn(" 0 under-replicated", done.stdout)
+            self.assertNotIn("recover-quorum", done.stdout, "node 2 may still have the metadata")
 
         cluster.nodes[2].resume()
         console.wait("health", lambda health: not health["metadata"]["isStale"] and health["unavailableBrokers"] == [3])
@@ -71,6 +78,62 @@ class LostQuorum(HealthCase):
         eventually(lambda: not follower.is_ready(), "status 503 from /ready")
         other.resume()
         follower.wait_ready(120)
+
+
+class Timeouts(HealthCase):
+    def start_behind(self, proxy_type):
+        """Starts one node with a second listener that is reachable only through a proxy."""
+        cluster = Cluster(1, offsets_topic_num_partitions=1)
+        real, advertised = cluster.port(8), cluster.port(9)
+        node = cluster.nodes[1]
+        node.write_config(
+            listeners=f"{node.properties['listeners']},FAR://127.0.0.1:{real}",
+            advertised_listeners=f"PLAINTEXT://{cluster.bootstrap},FAR://127.0.0.1:{advertised}",
+            listener_security_protocol_map="PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,FAR:PLAINTEXT",
+        )
+        self.cluster, self.far = self.start(cluster), f"127.0.0.1:{advertised}"
+        proxy = proxy_type({advertised: real})
+        self.addCleanup(proxy.stop)
+        return proxy
+
+    def test_a_cluster_behind_a_slow_link_is_healthy(self):
+        proxy = self.start_behind(LatencyProxy)
+        proxy.delay = 0.9
+        code, report = status(self.far, "--timeout-ms", "50000")
+        self.assertEqual((code, report["health"]), (0, "healthy"), report)
+
+    def test_status_ends_at_its_timeout_and_reports_the_missing_observations_as_unverified(self):
+        proxy = self.start_behind(StallingProxy)
+        self.cluster.create_topic("wide", 150)
+        proxy.limit = 3_000
+        started = time.monotonic()
+        code, report = status(self.far, "--timeout-ms", "4000")
+        self.assertLess(time.monotonic() - started, 8)
+        self.assertEqual((code, report["health"]), (2, "unverified"), report)
+        self.assertIn("topics-unknown", [problem["check"] for problem in report["problems"]])
+
+    def test_status_reads_the_offsets_of_many_groups_with_few_round_trips(self):
+        proxy = self.start_behind(LatencyProxy)
+        self.cluster.create_topic("t")
+        admin = AdminClient({"bootstrap.servers": self.cluster.bootstrap})
+        for number in range(250):
+            offsets = ConsumerGroupTopicPartitions(f"group-{number}", [TopicPartition("t", 0, 0)])
+            for result in admin.alter_consumer_group_offsets([offsets]).values():
+                result.result(60)
+        # One request for each group would take 50 s.
+        proxy.delay = 0.1
+        _, report = status(self.far)
+        self.assertEqual((report["groupCount"], report["groupErrors"]), (250, []))
+
+
+class ShortLivedCertificate(HealthCase):
+    def test_a_new_certificate_that_is_valid_for_one_day_causes_no_finding(self):
+        cluster = Cluster(1)
+        certificates = encrypt(cluster)
+        certificates.make("node-1", days=1)
+        self.start(cluster)
+        code, report = status(cluster.bootstrap, "--command-config", certificates.properties("admin"))
+        self.assertEqual((code, report["problems"]), (0, []))
 
 
 class Disagreement(HealthCase):

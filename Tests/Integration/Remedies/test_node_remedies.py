@@ -379,7 +379,7 @@ class Certificates(RemedyCase):
 
     @ends("certificate-expiry")
     def test_a_broker_loads_a_renewed_certificate_without_a_restart(self):
-        keystore = self.certificates.make("node-1", days=3)
+        keystore = self.make_expiring("node-1")
         self.restart(1)
         found = self.follow("load it without a restart", by=lambda: self.certificates.make("node-1"), KEYSTORE=keystore)
         self.assertEqual(found["certificate-expiry"]["severity"], "warning")
@@ -402,13 +402,19 @@ class Certificates(RemedyCase):
         )
         self.assertIn("is not valid yet", found["certificate-expiry"]["what"])
 
+    def make_expiring(self, name):
+        """Writes a certificate that has one day left of its 30 days, and returns the path of its key store."""
+        shifted = preloaded(self.cluster, "shifted_clock", MARTLET_CLOCK_SHIFT=str(-29 * 86400))
+        with mock.patch.dict(os.environ, shifted):
+            return self.certificates.make(name)
+
     def renew_controller(self):
         self.certificates.make("node-11")
         self.restart(11)
 
     @ends("certificate-expiry")
     def test_the_expiring_certificate_of_a_dedicated_controller_is_reported_until_it_is_renewed(self):
-        self.certificates.make("node-11", days=3)
+        self.make_expiring("node-11")
         self.restart(11)
         found = self.follow("key store of controller 11", by=self.renew_controller)
         self.assertIsNotNone(found["certificate-expiry"]["deadline"])

@@ -75,7 +75,8 @@ class Truncation(SetAsideCase):
         wait("a healthy status", lambda: self.admin("status", check=False).returncode == 0)
         self.assertEqual(committed_entries(old), 0)
 
-    def test_the_unacknowledged_tail_of_a_crashed_leader_is_kept_without_a_warning(self):
+    def restart_leader_with_unreplicated_tail(self, stop):
+        """Stops a leader whose follower lacks its last records. Returns the leader and its entry after a restart."""
         _, old, new = self.begin(3, controllers=1, broker_session_timeout_ms=6000)
         self.create("orders", "2:3")
         write(self.bootstrap, "orders", range(3))
@@ -87,12 +88,22 @@ class Truncation(SetAsideCase):
         for number in 4, 5:
             producer.produce("orders", value(number) * 200_000)
             self.assertEqual(producer.flush(60), 0)
-        old.kill()
+        stop(old)
         new.resume()
         wait("the new leader", lambda: "Leader: 3" in self.describe("orders"))
         restart(old)
         self.wait_for_isr("orders", 2)
         [entry] = entries(old, "orders")
+        return old, entry
+
+    def test_the_unreplicated_tail_of_a_cleanly_stopped_leader_causes_no_note_in_status(self):
+        old, entry = self.restart_leader_with_unreplicated_tail(lambda node: node.terminate())
+        self.assertEqual((entry["impact"], exported(old, entry)[-1]), ("no-loss", 5))
+        wait("the note of doctor", lambda: "superseded" in self.admin("doctor", check=False).stdout)
+        self.assertNotIn("[set-aside]", self.admin("status", check=False).stdout)
+
+    def test_the_unacknowledged_tail_of_a_crashed_leader_is_kept_without_a_warning(self):
+        old, entry = self.restart_leader_with_unreplicated_tail(lambda node: node.kill())
         self.assertEqual((entry["impact"], exported(old, entry)[-1]), ("possibly-committed", 5))
         wait("the note", lambda: "may have been acknowledged" in self.admin("status", check=False).stdout)
         self.assertEqual(self.admin("status", check=False).returncode, 0)

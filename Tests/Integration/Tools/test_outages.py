@@ -182,7 +182,7 @@ class Outages(unittest.TestCase):
         self.assertIn("Broker 3 is fenced", producer.stderr)
         self.assertNotIn("single-0", producer.stderr)
         self.tool("console-consumer", "--topic", "single").wait_for("single-0 wait for broker 3")
-        frozen.wait_for("No broker responds, although connections are accepted")
+        frozen.wait_for("No broker has responded in time")
         watch.wait_for(": unavailable", "stdout")
         broken, code = self.status("unavailable")
         states = {entry["topic"]: entry["state"] for entry in broken["underReplicatedPartitions"]}

@@ -930,7 +930,7 @@ class WithoutACluster(unittest.TestCase):
                 self.assertEqual(done.stdout, "")
                 self.assertIn(sentence, done.stderr)
                 # A tool that waits for more than 2 s first prints the health monitor's finding.
-                error = re.sub(r"\Awarning: No broker .*\n +evidence: .*\n +remedy: .*\n", "", done.stderr)
+                error = re.sub(r"\Awarning: No broker .*\n +evidence: .*\n( +remedy: .*\n)+", "", done.stderr)
                 self.assertEqual(len(error.strip().splitlines()), 1, done.stderr)
                 self.assertIn("To fix this", error)
                 self.assertLess(seconds, 20)

@@ -63,9 +63,12 @@ class StallingProxy(TCPProxy):
 
 
 class LatencyProxy(TCPProxy):
-    """A proxy that delays all bytes by `delay` seconds in each direction, and does not limit the bandwidth."""
+    """A proxy that delays all bytes by `delay` seconds in each direction, and does not limit the bandwidth.
 
-    def __init__(self, targets, delay):
+    A test may change the delay.
+    """
+
+    def __init__(self, targets, delay=0):
         self.delay = delay
         super().__init__(targets)
 

@@ -32,6 +32,44 @@ struct HealthReportTests {
         }
     }
 
+    @Test func `any combination of timeouts makes a healthy cluster only unverified`() {
+        let reason = "no response within 2.5 s"
+        let timeouts: [(inout ClusterObservations) -> Void] = [
+            { $0.quorum = .unknown(reason: reason) }, { $0.topicsFailure = reason },
+            { $0.brokers[0].reachability = .unresponsive(reason: reason) },
+            { $0.brokers[1].reachability = .unresponsive(reason: reason) },
+            { $0.nodes[BrokerID(3)] = .failed(reason: reason) },
+            {
+                $0.nodes[BrokerID(4)] = .failed(reason: reason)
+                $0.brokers[2].replicaSettingsFailure = reason
+            },
+        ]
+        for combination in 1..<1 << timeouts.count {
+            var cluster = ClusterObservations.healthy
+            cluster.useDedicatedController()
+            for (bit, apply) in timeouts.enumerated() where combination >> bit & 1 == 1 {
+                apply(&cluster)
+            }
+            #expect(HealthReport(cluster).verdict == .unverified, "\(combination)")
+        }
+    }
+
+    @Test func `an unverified finding omits the remedies that discard data`() {
+        let finding = HealthFinding(
+            unverified: .quorumUnknown, "", reason: "", remedies: [.recoverQuorum, .checkSlowDisk])
+        #expect(finding.remedies == [.checkSlowDisk])
+    }
+
+    @Test func `a cluster without a responding server is unavailable only if no request timed out`()
+    {
+        let verdicts = [false, true].map {
+            HealthVerdict([
+                HealthReport.noResponseFinding(hasTimeout: $0, evidence: "", remedy: .checkSlowLink)
+            ])
+        }
+        #expect(verdicts == [.unavailable, .unverified])
+    }
+
     @Test func `a cluster of which nothing was observed is not healthy`() {
         #expect(
             HealthReport(ClusterObservations(clusterID: "c", now: .none)).verdict == .unverified)
@@ -72,7 +110,7 @@ struct HealthReportTests {
             ("a certificate with 13 days left", 312), ("a disk that fills within hours", 5),
         ] {
             let situation = Situation.named(name)
-            let deadline = situation.cluster.now + .hours(Int64(hours))
+            let deadline = situation.cluster[node: 1].now + .hours(Int64(hours))
             let finding = situation.report.findings[0]
             #expect(finding.deadline == deadline && finding.evidence.contains(deadline.iso8601))
         }
@@ -144,8 +182,11 @@ struct RemedyTests {
             ("a killed node", "start broker 3", "decommission"),
             ("a fenced broker that runs", "node 3 is running", "start broker"),
             ("two running followers lag", "nodes 2, 3 are running", "start broker"),
-            ("a frozen leader", "check the process of broker 1", "start broker"),
-            ("no quorum leader", "recover-quorum", "certificate"),
+            ("a frozen leader", "check the process of broker 2", "start broker"),
+            ("no quorum leader", "start the controllers", "recover-quorum"),
+            ("the machines of two controllers refuse connections", "recover-quorum", "certificate"),
+            ("one of two lost controllers may be running", "start or resume", "recover-quorum"),
+            ("a request to a leader times out", "--timeout-ms", "restart"),
             ("expired certificates have stopped the quorum", "renew", "recover-quorum"),
             ("the controllers' certificates have stopped the quorum", "renew", "recover-quorum"),
             ("a dedicated controller is stalled", "node 4 is running", "start or resume"),
@@ -154,7 +195,7 @@ struct RemedyTests {
             ("the probes of the voters that are down fail", "recover-quorum", "firewall"),
             (
                 "a broker without the controller role is stalled while the quorum is lost",
-                "recover-quorum", "node 1 is running"
+                "start the controllers", "node 1 is running"
             ),
             ("a controller has few inodes", "enlarge the file system", "retention"),
             ("file descriptors are exhausted", "open file limit", "max.connections"),

@@ -23,9 +23,17 @@ extension Situation {
         Situation("a fenced broker that runs", "warning fenced-broker, warning under-replicated") {
             $0.fence(3, .reachable)
         },
+        Situation("a request to a leader times out", "warning silent-broker") {
+            $0.brokers[0].reachability = .unresponsive(reason: "no response")
+        },
         Situation(
-            "a frozen leader", "error silent-broker, error leader-unreachable"
-        ) { $0.brokers[0].reachability = .unresponsive(reason: "mute") },
+            "a frozen leader",
+            "error silent-broker, error leader-unreachable, warning quorum-majority"
+        ) {
+            $0.partition.leader = BrokerID(2)
+            $0.brokers[1].reachability = .unresponsive(reason: "no response")
+            $0.setVoters(lastFetches: [100_000, 94_000, 100_000])
+        },
         Situation(
             "a dead follower that is not fenced yet",
             "error broker-down, warning quorum-majority, warning stalled-follower"
@@ -102,13 +110,33 @@ extension Situation {
         Situation("a broker denies access", "warning broker-unknown") {
             $0.nodes[BrokerID(2)] = .failed(reason: "denied")
         },
-        Situation("the topics cannot be listed", "error topics-unknown") { $0.topicsFailure = "x" },
+        Situation("the topics cannot be listed", "warning topics-unknown") {
+            $0.topicsFailure = "x"
+        },
+        Situation("a certificate for one day with 4 hours left", "") {
+            $0.expireCertificate(inHours: 4, lifetimeHours: 24)
+        },
+        Situation("a certificate for one day with 2 hours left", "warning certificate-expiry") {
+            $0.expireCertificate(inHours: 2, lifetimeHours: 24)
+        },
     ]
 
     private static let quorums: [Situation] = [
         Situation("no quorum leader", "error quorum-majority") { $0.quorum = .noLeader },
         Situation("a leader without a majority", "error quorum-majority") {
+            $0.setVoters(lastFetches: [100_000, 94_000, 94_000])
+        },
+        Situation("the fetches of both followers are late", "warning quorum-majority") {
             $0.setVoters(lastFetches: [100_000, 98_000, 98_000])
+        },
+        Situation("no follower has fetched from a new leader yet", "warning quorum-majority") {
+            $0.setVoters(lastFetches: [100_000, -1, -1])
+        },
+        Situation("the machines of two controllers refuse connections", "error quorum-majority") {
+            $0.loseControllers(reasons: ["Connection refused", "No route to host"])
+        },
+        Situation("one of two lost controllers may be running", "error quorum-majority") {
+            $0.loseControllers(reasons: ["Connection refused", "the request timed out"])
         },
         Situation("one of five voters is absent", "warning quorum-majority") {
             $0.setVoters(lastFetches: [100_000, 50_000, 100_000, 100_000, 100_000])
@@ -354,8 +382,19 @@ extension Situation {
 }
 
 extension ClusterObservations {
-    fileprivate mutating func expireCertificate(inHours hours: Int64) {
-        self[node: 1].certificates = [.init(listener: "SSL", expiresAt: now + .hours(hours))]
+    fileprivate mutating func expireCertificate(inHours hours: Int64, lifetimeHours: Int64 = 8_760)
+    {
+        // A timestamp before 1970 cannot be encoded.
+        let (start, end) = (Timestamp(0), Timestamp(0) + .hours(lifetimeHours))
+        self[node: 1].now = end - .hours(hours)
+        self[node: 1].certificates = [.init(listener: "SSL", expiresAt: end, validFrom: start)]
+    }
+
+    fileprivate mutating func loseControllers(reasons: [String]) {
+        quorum = .noLeader
+        for (index, reason) in reasons.enumerated() {
+            nodes[BrokerID(Int32(index + 4))] = .failed(reason: reason)
+        }
     }
 
     fileprivate mutating func fail(_ kind: FailingService.Kind, seconds: Int) {

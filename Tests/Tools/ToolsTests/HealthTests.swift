@@ -1,6 +1,7 @@
 import Model
 import TestSupport
 import Testing
+import WireMessages
 
 @testable import ClientCore
 @testable import ClientRuntime
@@ -15,12 +16,23 @@ struct ProbeRoundTests {
     static let connectionError = ClientError.disconnected(peer: "h", cause: "Connection refused")
     static let timeout = ClientError.unresponsive(servers: ["h"], limit: .milliseconds(2_500))
 
+    static let noController = ClientError.rejected(.notLeaderOrFollower, message: nil)
+
     static func address(_ id: BrokerID) -> ServerAddress { DoctorTests.node(id).address }
 
     static func cluster(fenced: Set<BrokerID> = []) -> ClusterDescription {
         ClusterDescription(
             clusterID: "c", controllerID: 1,
             nodes: [1, 2, 3].map { DoctorTests.node($0, isFenced: fenced.contains($0)) })
+    }
+
+    /// Returns the response of a broker that has had no contact with a controller for six seconds.
+    static func staleCluster(from id: BrokerID) -> ClusterDescription {
+        var stale = cluster()
+        stale.healthReport = BrokerHealthReport(
+            brokerID: id, metadataAge: .seconds(6), isMetadataStale: true, metadataOffset: 5,
+            metadataDigest: 1, problem: nil)
+        return stale
     }
 
     /// Returns the results of one health check in which three brokers respond, except those in `failures`.
@@ -56,18 +68,52 @@ struct ProbeRoundTests {
     @Test func `the health probe reports a lost quorum once and lists the unavailable nodes`()
         throws
     {
-        let round = Self.round(
+        var round = Self.round(
             failures: [2: Self.connectionError, 3: Self.timeout], quorum: .failure(Self.timeout))
+        round.clusters[Self.address(1)] = .success(Self.staleCluster(from: 1))
         let found = try findings(round)
         #expect(found.map(\.check) == ["quorum-majority"])
         #expect(found.first?.remedy.contains("nodes 2, 3") == true)
+    }
+
+    @Test(arguments: [
+        ProbeRoundTests.timeout, .cancelled, .rejected(.requestTimedOut, message: nil),
+        .disconnected(peer: "h", cause: "the connection attempt timed out"),
+    ])
+    func `timeouts alone leave the quorum and the brokers unverified`(error: ClientError) throws {
+        let found = try findings(Self.round(failures: [3: error], quorum: .failure(error)))
+        #expect(found.map(\.check) == ["silent-broker", "quorum-unknown"])
+        #expect(HealthVerdict(found) == .unverified)
+    }
+
+    @Test func `a slow active controller is not reported as a lost quorum`() throws {
+        var round = ProbeRound(isControllers: true)
+        round.addresses = [Self.address(2), Self.address(1)]
+        round.clusters = [
+            Self.address(2): .success(Self.cluster()), Self.address(1): .failure(Self.timeout),
+        ]
+        round.quorums[Self.address(2)] = .failure(Self.noController)
+        #expect(try !#require(round.snapshot(failingFor: [:], now: 100_000)).isQuorumLost)
+    }
+
+    @Test func `the probe's timeouts grow on a slow network, and shrink after a fast round`() {
+        var timeouts = ProbeTimeouts()
+        timeouts.firstResponseArrived(after: .seconds(3))
+        #expect(timeouts.response == .seconds(6))
+        timeouts.roundEnded(after: .seconds(9), hasTimeouts: true)
+        timeouts.roundEnded(after: .seconds(9), hasTimeouts: false)
+        #expect(timeouts.response == .seconds(12))
+        for _ in 0..<9 { timeouts.roundEnded(after: .seconds(9), hasTimeouts: true) }
+        #expect(timeouts.response == .seconds(30))
+        timeouts.roundEnded(after: .milliseconds(10), hasTimeouts: false)
+        #expect(timeouts == ProbeTimeouts())
     }
 
     @Test
     func `the health probe reports a lost quorum if fewer than a majority of voters are fetching`()
         throws
     {
-        let round = Self.round(quorum: .success(DoctorTests.quorum([100_000, 98_000, 98_000])))
+        let round = Self.round(quorum: .success(DoctorTests.quorum([100_000, 94_000, 94_000])))
         #expect(try findings(round).map(\.check) == ["quorum-majority"])
     }
 
@@ -77,7 +123,7 @@ struct ProbeRoundTests {
     {
         let round = Self.round(
             failures: [2: Self.connectionError, 3: Self.connectionError],
-            quorum: .failure(Self.timeout))
+            quorum: .failure(Self.noController))
         let found = HealthReport(
             try #require(round.snapshot(failingFor: [:], now: 100_000)).observations
         ).problems.filter { !$0.reportsMissingObservation }
@@ -106,7 +152,7 @@ struct ProbeRoundTests {
     {
         let snapshot = DoctorTests.snapshot {
             $0.cluster = Self.cluster(fenced: [2])
-            $0.quorum = .failure(Self.timeout)
+            $0.quorum = .failure(Self.noController)
         }
         var observed = snapshot.observations
         observed.brokers[1].reachability = .down(reason: "refused")
@@ -126,18 +172,13 @@ struct ProbeRoundTests {
         for error in errors { #expect(try findings(Self.round(quorum: .failure(error))) == []) }
     }
 
-    @Test func `the health probe reports a broker whose requests time out as frozen`() throws {
-        #expect(
-            try findings(Self.round(failures: [3: Self.timeout])).map(\.check) == ["silent-broker"])
-    }
-
     @Test
     func `the health probe reports a broker cut off from the controller and ignores its metadata`()
         throws
     {
         var round = Self.round(
             fenced: [1], quorum: .success(DoctorTests.quorum([9, 5_000, 5_000], leader: 2)))
-        round.clusters[Self.address(1)] = .success(Self.cluster())
+        round.clusters[Self.address(1)] = .success(Self.staleCluster(from: 1))
         round.quorums[Self.address(1)] = .failure(Self.timeout)
         #expect(try findings(round).map(\.check) == ["isolated-broker", "fenced-broker"])
     }
@@ -189,6 +230,14 @@ struct HealthTrackerTests {
             #expect(record(assessment, at: Int64(time), in: &tracker) == [])
         }
         #expect(tracker.isConfirming)
+    }
+
+    @Test func `the health monitor reports timeouts later than other failures`() {
+        var tracker = HealthTracker(started: .zero)
+        let timeout = HealthFinding(unverified: .silentBroker, "Silent.", reason: "", remedies: [])
+        let silent = HealthAssessment(suspected: [timeout])
+        for time: Int64 in [0, 5_000] { #expect(record(silent, at: time, in: &tracker) == []) }
+        #expect(record(silent, at: 6_000, in: &tracker).first == "warning: Silent. [silent-broker]")
     }
 
     @Test func `the health monitor reports a persistent failure and its recovery once each`() {
@@ -258,7 +307,7 @@ struct StatusReportTests {
     @Test func `martlet status counts a dead leader's partition as unavailable after quorum loss`()
     {
         let lost = report {
-            $0.quorum = .failure(ProbeRoundTests.timeout)
+            $0.quorum = .failure(ProbeRoundTests.noController)
             $0.reachability[1] = .down(reason: "refused")
         }
         let summary =
@@ -298,7 +347,7 @@ struct StatusReportTests {
             report { $0.topics = [DoctorTests.topic(leader: .none, isr: [])] }.health.verdict
                 .exitCode == 3)
         #expect(
-            report { $0.quorum = .failure(ProbeRoundTests.timeout) }.health.verdict.exitCode == 3)
+            report { $0.quorum = .failure(ProbeRoundTests.noController) }.health.verdict.exitCode == 3)
     }
 
     @Test

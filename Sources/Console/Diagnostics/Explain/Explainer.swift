@@ -21,7 +21,7 @@ public struct Explainer: Sendable {
 
     /// Creates an explainer. The `operationTimeout` of `admin` should be a few seconds, because requests to a cluster
     /// with failed brokers may time out. The explainer uses `client` and `runtime` to probe each broker on a separate
-    /// connection.
+    /// connection, and waits up to the `operationTimeout` of `client` for a first response.
     public init(
         admin: Admin, client: ClientConfiguration, runtime: ClientRuntime,
         observation: Duration = defaultObservation
@@ -219,10 +219,19 @@ public struct Explainer: Sendable {
             observations = ExplanationChecks.observations(evidence)
             remedy = .restoreCoordinator(TopicPartition(topic.name, number))
         }
-        let finding = HealthFinding(
-            .error, progress: .coordinatorUnavailable,
-            "The group has no coordinator, so members can neither join nor commit offsets.",
-            evidence: failure.description, remedies: [remedy])
+        // The error of an operation that has timed out contains the last error code that a broker has returned.
+        let isConfirmed =
+            findings.contains { $0.severity == .error } || failure.hasCauseOtherThanTimeout
+        let finding =
+            isConfirmed
+            ? HealthFinding(
+                .error, progress: .coordinatorUnavailable,
+                "The group has no coordinator, so members can neither join nor commit offsets.",
+                evidence: failure.description, remedies: [remedy])
+            : HealthFinding(
+                unverifiedProgress: .coordinatorUnavailable,
+                "The group's coordinator has not responded in time, so the group was not examined.",
+                reason: failure.description, remedies: [.repeatWithLongerTimeout])
         return Explanation(
             .group(id), findings: findings + [finding], observations: observations,
             unavailableEvidence: collector.gaps)

@@ -203,12 +203,18 @@ extension ExplanationChecks {
                         remedies: [.startConsumers, .deleteGroup])
                 ]
             }
+            let problem =
+                "The group's consumers assign their partitions themselves, so the committed offsets do not show "
+                + "whether they are running."
+            let remedies = [Remedy.observeUntilCheckpoint(id)]
             return [
-                HealthFinding(
-                    severity, progress: .selfAssigned,
-                    "The group's consumers assign their partitions themselves, so the committed offsets do not show "
-                        + "whether they are running.", evidence: details,
-                    remedies: [.observeUntilCheckpoint(id)])
+                lagging.isEmpty
+                    ? HealthFinding(
+                        .note, progress: .selfAssigned, problem, evidence: details,
+                        remedies: remedies)
+                    : HealthFinding(
+                        unverifiedProgress: .selfAssigned, problem, reason: details,
+                        remedies: remedies)
             ]
         }
         guard !lagging.isEmpty else { return [] }

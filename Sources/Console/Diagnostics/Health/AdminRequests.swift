@@ -1,4 +1,6 @@
 package import ClientRuntime
+package import Model
+internal import Platform
 
 extension Result where Success: Sendable, Failure == ClientError {
     /// Runs a client operation, and stores its value or its error as a `Result`.
@@ -23,6 +25,24 @@ package func concurrently<Input: Sendable, Output: Sendable>(
         return await group.reduce(into: []) { $0.append($1) }
     }
     return results.sorted { $0.0 < $1.0 }.map { (inputs[$0], $1) }
+}
+
+/// Runs `operation`, and cancels it at `deadline`. The requests of a cancelled operation fail with `cancelled`, so the
+/// operation returns the observations that it has made until then.
+package func withDeadline<Output: Sendable>(
+    _ deadline: Instant, _ operation: @escaping @Sendable () async -> Output
+) async -> Output {
+    let task = Task(operation: operation)
+    let timer = Task {
+        try await Task.sleep(for: max(deadline - SystemClock.monotonic(), .zero))
+        task.cancel()
+    }
+    defer { timer.cancel() }
+    return await withTaskCancellationHandler {
+        await task.value
+    } onCancel: {
+        task.cancel()
+    }
 }
 
 /// Runs `operation` with an admin client of its own, so that a failed broker cannot delay other requests.

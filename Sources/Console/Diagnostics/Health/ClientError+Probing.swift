@@ -1,25 +1,29 @@
 package import ClientRuntime
+internal import Health
 internal import Model
+internal import WireMessages
 
 extension ClientError {
-    /// True if the server accepted the connection but did not respond in time.
+    /// True if no response arrived in time, so that the error shows nothing about the server (decision 0504). The
+    /// deadline of a command cancels the requests that are in flight.
     package var isTimeout: Bool {
         switch self {
-        case .unresponsive, .timedOut: true
+        case .unresponsive, .timedOut, .cancelled, .rejected(.requestTimedOut, _): true
+        case .disconnected(_, let cause): FailureEvidence(cause) == .timeout
         default: false
         }
     }
 
-    /// True if a DescribeQuorum request that failed with this error found no active controller. Other errors,
-    /// such as a missing ACL or an old server, leave the quorum's state unknown.
-    var indicatesNoController: Bool {
-        switch self {
-        case .unresponsive, .timedOut, .disconnected: true
-        case .rejected(let code, _):
-            [.notLeaderOrFollower, .notController, .leaderNotAvailable, .requestTimedOut]
-                .contains(code)
-        default: false
-        }
+    /// True if the error is not a timeout, or if an attempt has failed for another reason before the timeout.
+    var hasCauseOtherThanTimeout: Bool {
+        guard case .timedOut(_, _, let cause?) = self else { return !isTimeout }
+        return FailureEvidence(cause) != .timeout
+    }
+
+    /// True if a server has responded to DescribeQuorum that it is not the active controller, or that it knows none.
+    var isNoControllerResponse: Bool {
+        guard case .rejected(let code, _) = self else { return false }
+        return [.notLeaderOrFollower, .notController, .leaderNotAvailable].contains(code)
     }
 
     /// The cause of a failed probe request, without the server's address.
@@ -28,7 +32,30 @@ extension ClientError {
         case .disconnected(_, let cause): cause
         case .unresponsive(_, let limit):
             "no response within \((Double(limit.inMilliseconds) / 100).rounded() / 10) s"
+        case .cancelled: "no response within the timeout of the command"
         default: description
         }
+    }
+}
+
+extension ClusterDescription {
+    /// True if the broker that sent this description reports that it has had no contact with a controller for several
+    /// seconds. A dedicated controller reports no metadata age, and Apache Kafka sends no report.
+    var reportsLostContact: Bool {
+        healthReport?.isMetadataStale == true && healthReport?.metadataAge != nil
+    }
+
+    /// Returns true if evidence exists that the server that sent this description has no active controller.
+    ///
+    /// A broker holds DescribeQuorum until a controller responds, so a lost quorum causes a timeout. A slow network
+    /// causes the same timeout. The timeout therefore counts only if the broker also reports that it has lost contact
+    /// with the controller.
+    ///
+    /// - Parameter error: The error of the DescribeQuorum request to the same server.
+    func lacksController(quorumError error: ClientError) -> Bool {
+        if error.isNoControllerResponse { return true }
+        guard reportsLostContact else { return false }
+        if case .disconnected = error { return true }
+        return error.isTimeout
     }
 }

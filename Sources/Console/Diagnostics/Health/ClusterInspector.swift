@@ -1,6 +1,7 @@
 package import ClientRuntime
 internal import Health
 package import Model
+internal import Platform
 internal import WireMessages
 
 /// The collector of all observations that the health model examines. `status`, `doctor`, `explain` and the console all
@@ -10,8 +11,8 @@ internal import WireMessages
 /// The inspector skips the brokers and the quorum that the probe has found unavailable, so that it does not wait for
 /// further timeouts during an outage.
 package struct ClusterInspector: Sendable {
-    /// The timeout of one admin operation. An unhealthy cluster may respond late or not at all.
-    package static let operationTimeout = Duration.seconds(10)
+    /// The time for a whole inspection, unless the user has chosen a timeout. The console's pages wait for 30 s.
+    package static let defaultTimeout = Duration.seconds(25)
     private static let responseTimeout = Duration.seconds(5)
     /// The timeout for a fenced broker, which is expected not to respond.
     private static let fencedTimeout = Duration.seconds(1)
@@ -20,8 +21,6 @@ package struct ClusterInspector: Sendable {
     private let runtime: ClientRuntime
 
     package init(client: ClientConfiguration, runtime: ClientRuntime) {
-        var client = client
-        client.operationTimeout = min(Self.operationTimeout, client.operationTimeout)
         (self.client, self.runtime) = (client, runtime)
     }
 
@@ -29,26 +28,36 @@ package struct ClusterInspector: Sendable {
     ///
     /// - Parameters:
     ///   - probe: A probe that watches no topics.
+    ///   - deadline: The time at which this method returns. The model reports the missing observations as unverified.
     ///   - readsTimestamps: True to also read the largest timestamp of each partition. The timestamps can cause only
     ///     findings of severity `note`.
-    package func inspect(using probe: ClusterProbe, readsTimestamps: Bool = false) async
-        -> ClusterProbe.Outcome
+    package func inspect(
+        using probe: ClusterProbe, until deadline: Instant, readsTimestamps: Bool = false
+    ) async -> ClusterProbe.Outcome {
+        // The probe leaves a third of the time, so that a silent server cannot prevent the examination of the others.
+        let probeDeadline = deadline - (deadline - SystemClock.monotonic()) / 3
+        let outcome = await withDeadline(probeDeadline) { await probe.probeUntilConfirmed() }
+        guard case .snapshot(let probed) = outcome else { return outcome }
+        return await withDeadline(deadline) {
+            .snapshot(await addingDetails(to: probed, readsTimestamps: readsTimestamps))
+        }
+    }
+
+    private func addingDetails(to probed: ClusterSnapshot, readsTimestamps: Bool) async
+        -> ClusterSnapshot
     {
-        let outcome = await probe.probeUntilConfirmed()
-        guard case .snapshot(var snapshot) = outcome else { return outcome }
-        let probed = snapshot
         async let controllers = observeControllers(of: probed)
+        async let topics = allTopics(from: probed.source)
+        var snapshot = probed
         await addBrokers(Set(snapshot.cluster.nodes.map(\.id)), to: &snapshot)
-        if let source = snapshot.source {
-            switch await request(to: source, Self.describeAllTopics) {
-            case .success(let topics): (snapshot.topics, snapshot.hasAllTopics) = (topics, true)
-            case .failure(let error): snapshot.topicsFailure = error
-            }
+        switch await topics {
+        case .success(let topics): (snapshot.topics, snapshot.hasAllTopics) = (topics, true)
+        case .failure(let error): snapshot.topicsFailure = error
         }
         await addReassignments(to: &snapshot)
         snapshot.nodes.merge(await controllers) { broker, _ in broker }
         if readsTimestamps { snapshot.maxTimestamps = await maxTimestamps(in: snapshot) }
-        return .snapshot(snapshot)
+        return snapshot
     }
 
     /// Runs `operation` on a separate connection to one server, so that no other server can delay the operation.
@@ -59,7 +68,12 @@ package struct ClusterInspector: Sendable {
         var direct = client
         (direct.bootstrapServers, direct.isDirect) = ([address], true)
         return await Result { [direct] () async throws(ClientError) in
-            try await withTemporaryAdmin(direct, runtime, timeout: timeout, operation)
+            try await withTemporaryAdmin(direct, runtime, timeout: timeout) {
+                admin throws(ClientError) in
+                // The connection setup can take longer than the timeout of a single request.
+                try await admin.waitUntilReachable(within: timeout ?? direct.operationTimeout)
+                return try await operation(admin)
+            }
         }
     }
 
@@ -115,7 +129,7 @@ package struct ClusterInspector: Sendable {
         switch result {
         case .success(let (observed, settings)):
             (details.node, details.replicaSettings) = (.observed(observed), settings)
-        case .failure(let error): details.node = .failed(reason: error.description)
+        case .failure(let error): details.node = .failed(reason: error.probeReason)
         }
         return details
     }
@@ -205,11 +219,18 @@ package struct ClusterInspector: Sendable {
         switch result {
         case .success(let responses): return responses ?? all(.unsupported)
         case .failure(let error):
-            return all(.failed(reason: "broker \(relay.id.rawValue): \(error.description)"))
+            return all(.failed(reason: "broker \(relay.id.rawValue): \(error.probeReason)"))
         }
     }
 
     // MARK: Topics
+
+    private func allTopics(from source: ServerAddress?) async
+        -> Result<[ClusterSnapshot.Topic], ClientError>
+    {
+        guard let source else { return .failure(.closed) }
+        return await request(to: source, Self.describeAllTopics)
+    }
 
     @Sendable private static func describeAllTopics(_ admin: Admin) async throws(ClientError)
         -> [ClusterSnapshot.Topic]
@@ -234,10 +255,12 @@ package struct ClusterInspector: Sendable {
     /// Adds the target replicas of ongoing reassignments to the snapshot. This method sends a request only if some
     /// replica is out of sync. If the request fails, the model reports the target replicas as lagging.
     func addReassignments(to snapshot: inout ClusterSnapshot) async {
+        // A broker forwards the request to the controller, so it would fail like DescribeQuorum.
         guard let source = snapshot.source, !snapshot.isQuorumLost,
+            snapshot.quorum.error?.isTimeout != true,
             snapshot.partitions.contains(where: { $1.inSyncReplicas.count < $1.replicas.count })
         else { return }
-        let moves = await request(to: source, within: ClusterProbe.requestTimeout) {
+        let moves = await request(to: source) {
             admin throws(ClientError) in try await admin.listReassignments()
         }
         for move in moves.value ?? [] { snapshot.addingReplicas[move.partition] = Set(move.adding) }

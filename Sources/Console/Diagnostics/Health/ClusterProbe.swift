@@ -1,13 +1,16 @@
 package import ClientRuntime
-internal import Model
+package import Model
 internal import Platform
 
-/// A health check of a cluster that finishes within seconds, whatever state the cluster is in.
+/// A health check of a cluster that finishes within seconds if any server responds quickly.
 ///
 /// Each round sends DescribeCluster and then DescribeQuorum to the bootstrap servers and to every unfenced
 /// broker, in parallel. The probe uses only standard requests, so it also works against Apache Kafka. The probe has its
 /// own connections, because a request that a broker forwards to a lost quorum blocks its connection. Callers run one
 /// round at a time.
+///
+/// A round waits up to the configuration's `operationTimeout` for its first response. `ProbeTimeouts` limits the wait
+/// for the other responses.
 package actor ClusterProbe {
     /// The result of probing the cluster once.
     package enum Outcome: Sendable {
@@ -28,13 +31,16 @@ package actor ClusterProbe {
     private enum ProbeResponse: Sendable {
         case cluster(ServerAddress, Result<ClusterDescription, ClientError>)
         case quorum(ServerAddress, Result<QuorumDescription, ClientError>)
+        /// The time for the responses to DescribeCluster has ended.
+        case overdue
     }
 
-    /// The timeout of a request, including the connection setup and authentication.
-    static let requestTimeout = Duration.milliseconds(2_500)
-    /// The timeout of DescribeQuorum. The probe retries the request once, with `quorumRetryTimeout`.
-    static let quorumTimeout = Duration.milliseconds(1_500)
-    static let quorumRetryTimeout = Duration.seconds(1)
+    /// The `operationTimeout` for a probe whose user has not chosen a timeout.
+    package static let defaultTimeout = Duration.seconds(10)
+    /// The timeout of DescribeQuorum for a broker that already reports that it has no contact with the controller.
+    private static let staleBrokerTimeout = Duration.seconds(1)
+    /// The duration of a round after which its first responses may be outdated.
+    private static let responseAgeMax = Duration.seconds(1)
     /// How long a cluster failure must last before the tool reports it. A normal failover completes within this time.
     package static let confirmationTime = Duration.seconds(2)
     /// The interval between probe rounds while a suspected failure is not confirmed yet.
@@ -47,6 +53,7 @@ package actor ClusterProbe {
     /// The brokers that the previous probe round discovered. These addresses keep the probe working when the bootstrap
     /// servers fail.
     private var knownBrokers: [ServerAddress] = []
+    private var timeouts = ProbeTimeouts()
     private var failingSince: [ServerAddress: Instant] = [:]
     /// The authorization error of DescribeQuorum, if any. The probe does not repeat a denied request, because that
     /// would fill the broker's authorizer log.
@@ -63,15 +70,24 @@ package actor ClusterProbe {
         self.topics = topics
     }
 
-    /// Probes repeatedly until the cluster is healthy or a failure has lasted for `confirmationTime`.
+    /// Probes repeatedly until the cluster is healthy or a failure has lasted for `confirmationTime`. If requests time
+    /// out, this method starts further rounds for two thirds of the `operationTimeout`.
     package func probeUntilConfirmed() async -> Outcome {
         let start = SystemClock.monotonic()
+        var outcome = await run(awaitsAllServers: true)
         while true {
-            let outcome = await run(awaitsAllServers: true)
-            guard !HealthAssessment(outcome).suspected.isEmpty,
-                SystemClock.monotonic() - start < Self.confirmationTime
-            else { return outcome }
+            let assessment = HealthAssessment(outcome)
+            let limit =
+                assessment.hasTimeouts
+                ? configuration.operationTimeout * 2 / 3 : Self.confirmationTime
+            guard !assessment.suspected.isEmpty, SystemClock.monotonic() - start < limit else {
+                return outcome
+            }
             do { try await Task.sleep(for: Self.confirmationInterval) } catch { return outcome }
+            let next = await run(awaitsAllServers: true)
+            // A cancelled round lacks responses that the previous round has received.
+            guard !Task.isCancelled else { return outcome }
+            outcome = next
         }
     }
 
@@ -83,16 +99,26 @@ package actor ClusterProbe {
     ///     because they may belong to another cluster.
     package func run(isQuick: Bool = false, awaitsAllServers: Bool = false) async -> Outcome {
         let start = SystemClock.monotonic()
+        let outcome = await runRound(
+            from: start, isQuick: isQuick, awaitsAllServers: awaitsAllServers)
+        timeouts.roundEnded(
+            after: SystemClock.monotonic() - start,
+            hasTimeouts: HealthAssessment(outcome).hasTimeouts)
+        return outcome
+    }
+
+    private func runRound(from start: Instant, isQuick: Bool, awaitsAllServers: Bool) async
+        -> Outcome
+    {
         var round = ProbeRound(isControllers: configuration.endpointType == .controllers)
         round.awaitsAllServers = awaitsAllServers
         round = await queryServers(
-            configuration.bootstrapServers + knownBrokers, extending: round,
-            quorumTimeout: Self.quorumTimeout)
-        if round.hasFailures, SystemClock.monotonic() - start > Self.quorumRetryTimeout {
+            configuration.bootstrapServers + knownBrokers, extending: round, isRetry: false)
+        if round.hasFailures, SystemClock.monotonic() - start > Self.responseAgeMax {
             // Query the servers again, because an election or a fencing may have completed since they responded.
-            round = await queryServers(
-                round.responsive.map(\.address), extending: round,
-                quorumTimeout: Self.quorumRetryTimeout)
+            let repeated = await queryServers(
+                round.responsive.map(\.address), extending: round, isRetry: true)
+            if !Task.isCancelled { round = repeated }
         }
         let now = SystemClock.monotonic()
         // Record the start of this round as the time of each new failure, even if the failure was a timeout.
@@ -153,12 +179,10 @@ package actor ClusterProbe {
         var direct = configuration
         direct.bootstrapServers = [address]
         direct.isDirect = true
-        direct.operationTimeout = Self.requestTimeout
-        // The shorter connect timeout distinguishes an unreachable server from a frozen server.
-        direct.connectTimeout = Self.requestTimeout - .milliseconds(100)
-        direct.apiVersionsTimeout = Self.requestTimeout * 2
-        direct.requestTimeout = Self.requestTimeout * 2
-        direct.slowResponseThreshold = Self.requestTimeout * 2
+        // Only the timeout of the operation or of the round ends the wait for a response.
+        let limit = configuration.operationTimeout * 2
+        (direct.connectTimeout, direct.apiVersionsTimeout) = (limit, limit)
+        (direct.requestTimeout, direct.slowResponseThreshold) = (limit, limit)
         direct.retryBackoff = .milliseconds(10)
         let admin = Admin(direct, runtime: runtime)
         connections[address] = admin
@@ -170,13 +194,14 @@ package actor ClusterProbe {
     }
 
     /// Queries the `seeds` servers, and every broker that their responses list, until the probe round is complete.
-    private func queryServers(
-        _ seeds: [ServerAddress], extending previous: ProbeRound, quorumTimeout: Duration
-    ) async -> ProbeRound {
-        await withTaskGroup(of: ProbeResponse.self) { group in
+    private func queryServers(_ seeds: [ServerAddress], extending previous: ProbeRound, isRetry: Bool)
+        async -> ProbeRound
+    {
+        let start = SystemClock.monotonic()
+        return await withTaskGroup(of: ProbeResponse.self) { group in
             var round = previous
             var outstanding: Set<ServerAddress> = []
-            var next = seeds
+            var (next, hasResponse) = (seeds, false)
             for address in seeds { (round.clusters[address], round.quorums[address]) = (nil, nil) }
             while true {
                 for address in next where round.clusters[address] == nil {
@@ -187,23 +212,51 @@ package actor ClusterProbe {
                 }
                 guard !round.isComplete, let response = await group.next() else { break }
                 switch response {
+                case .cluster(let address, _) where round.clusters[address] != nil:
+                    // The request was already recorded as overdue.
+                    break
                 case .cluster(let address, .success(let cluster)):
                     round.clusters[address] = .success(cluster)
+                    if !hasResponse {
+                        hasResponse = true
+                        timeouts.firstResponseArrived(after: SystemClock.monotonic() - start)
+                        group.addTask { [limit = timeouts.response] in await Self.wait(limit) }
+                    }
                     let admin = connection(to: address)
-                    group.addTask { await self.describeQuorum(admin, at: address, quorumTimeout) }
+                    let limit = quorumTimeout(for: cluster, isRetry: isRetry)
+                    group.addTask { await self.describeQuorum(admin, at: address, limit) }
                 case .cluster(let address, let failure):
                     round.clusters[address] = failure
                     outstanding.remove(address)
                 case .quorum(let address, let result):
                     round.quorums[address] = result
                     outstanding.remove(address)
+                case .overdue:
+                    // If the task was cancelled, the requests fail with their own error.
+                    for address in outstanding
+                    where round.clusters[address] == nil && !Task.isCancelled {
+                        round.clusters[address] = .failure(
+                            .unresponsive(servers: [address.description], limit: timeouts.response))
+                    }
                 }
                 next = round.requiredAddresses
             }
             // Closing a connection fails its request, which lets the task group finish.
             for address in outstanding { await disconnect(address) }
+            group.cancelAll()
             return round
         }
+    }
+
+    /// Returns `overdue` after `limit`, or as soon as the task is cancelled.
+    private static func wait(_ limit: Duration) async -> ProbeResponse {
+        do { try await Task.sleep(for: limit) } catch { return .overdue }
+        return .overdue
+    }
+
+    private func quorumTimeout(for cluster: ClusterDescription, isRetry: Bool) -> Duration {
+        if cluster.reportsLostContact { return Self.staleBrokerTimeout }
+        return isRetry ? timeouts.quorumRetry : timeouts.quorum
     }
 
     private func describeCluster(_ admin: Admin, at address: ServerAddress) async -> ProbeResponse {
@@ -240,8 +293,9 @@ package actor ClusterProbe {
             snapshot.reachability[$0.id] == .reachable
         }
         for node in responding where responding.count(where: { $0.address == node.address }) > 1 {
+            let limit = timeouts.response
             let result = await request(to: node.address) { admin throws(ClientError) in
-                try await admin.probe(for: node.id, within: Self.requestTimeout)
+                try await admin.probe(for: node.id, within: limit)
             }
             guard case .success(let identity) = result else { return }
             if !identity.isExpected { snapshot.reachability[node.id] = .otherNode }

@@ -19,7 +19,7 @@ extension ClusterSnapshot {
             return server
         }
         observed.topics = topics.map(observation)
-        (observed.hasAllTopics, observed.topicsFailure) = (hasAllTopics, topicsFailure?.description)
+        (observed.hasAllTopics, observed.topicsFailure) = (hasAllTopics, topicsFailure?.probeReason)
         (observed.nodes, observed.maxTimestamps) = (nodes, maxTimestamps)
         return observed
     }
@@ -28,7 +28,8 @@ extension ClusterSnapshot {
         switch quorum {
         case .success(let quorum): .described(quorum.observation)
         case .failure(let error):
-            error.indicatesNoController ? .noLeader : .unknown(reason: error.description)
+            cluster.lacksController(quorumError: error)
+                ? .noLeader : .unknown(reason: error.probeReason)
         }
     }
 
@@ -101,7 +102,7 @@ extension [ProbeRound.Failure] {
     /// The finding for a probe round in which every server has failed.
     package var noResponseFinding: HealthFinding {
         HealthReport.noResponseFinding(
-            isFrozen: allSatisfy(\.error.isTimeout),
+            hasTimeout: contains(where: \.error.isTimeout),
             evidence: map { "\($0.address): \($0.error.probeReason)" }.joined(separator: "; "),
             remedy: .forUnreachableServers(after: map(\.error)))
     }

@@ -1,3 +1,4 @@
+internal import ClientRuntime
 package import Health
 
 /// The findings of one probe round that can block a tool's command, divided into suspected failures and failures that
@@ -11,6 +12,9 @@ package struct HealthAssessment: Sendable {
     /// The health findings about partitions that are unavailable according to the controller.
     package var unavailable: [HealthFinding] = []
     package var isQuorumLost = false
+
+    /// True if a suspected failure rests only on a timeout, so that a longer wait may still bring a response.
+    package var hasTimeouts: Bool { suspected.contains(where: \.reportsMissingObservation) }
 
     /// All health findings, with root causes before their consequences.
     package var all: [HealthFinding] { suspected + fenced + unavailable }
@@ -36,6 +40,9 @@ extension HealthAssessment {
                     .brokerNotReady,
                     .clusterIDMismatch, .quorumDisagreement, .metadataDivergence, .replicationFactor
                 )
+            }
+            if snapshot.quorum.error?.isTimeout == true {
+                suspected += problems.filter { $0.isOf(.quorumUnknown) }
             }
             fenced = problems.filter { $0.isOf(.fencedBroker) }
             unavailable = problems.filter { $0.isOf(.leaderless, .belowMinISR) }

@@ -1,6 +1,7 @@
 internal import ClientRuntime
 internal import Health
 internal import Model
+internal import WireMessages
 
 /// The responses of one round of a `ClusterProbe`, and their interpretation. This type performs no I/O.
 package struct ProbeRound: Sendable {
@@ -57,7 +58,8 @@ package struct ProbeRound: Sendable {
     }
 
     /// The server that is expected to have the most recent metadata. The first choice is the quorum leader if it is
-    /// also a broker, the second choice is a server that can reach the quorum, and the last choice is any other server.
+    /// also a broker, and the second choice is a server that can reach the quorum. The third choice is a broker whose
+    /// metadata is not stale, and the last choice is any other server.
     var source: (address: ServerAddress, cluster: ClusterDescription)? {
         let all = responsive
         let connected = all.filter { quorumLeader(through: $0.address) != nil }
@@ -65,7 +67,8 @@ package struct ProbeRound: Sendable {
             let leader = quorumLeader(through: server.address)
             return server.cluster.nodes.contains { $0.id == leader && $0.address == server.address }
         }
-        return onLeader ?? connected.first ?? all.first
+        let current = all.first { $0.cluster.healthReport?.isMetadataStale == false }
+        return onLeader ?? connected.first ?? current ?? all.first
     }
 
     /// The advertised addresses of the brokers that should be serving clients.
@@ -84,11 +87,12 @@ package struct ProbeRound: Sendable {
             && responsive.allSatisfy { quorums[$0.address] != nil }
     }
 
-    /// True if a request to an unfenced broker failed, or if a server found no active controller.
+    /// True if a request to an unfenced broker failed, if DescribeQuorum timed out, or if a server found no active
+    /// controller.
     var hasFailures: Bool {
         let requiredAddresses = requiredAddresses
         return failures.contains { requiredAddresses.contains($0.address) }
-            || quorums.keys.contains(where: serverFoundNoController)
+            || quorums.contains { $1.error?.isTimeout == true || serverFoundNoController($0) }
     }
 
     /// Builds a cluster snapshot from the probe's responses. Returns nil if no server responded.
@@ -97,7 +101,7 @@ package struct ProbeRound: Sendable {
     func snapshot(failingFor: [ServerAddress: Duration], now: Timestamp) -> ClusterSnapshot? {
         guard let source else { return nil }
         var snapshot = ClusterSnapshot(cluster: source.cluster, now: now)
-        snapshot.quorum = quorums[source.address] ?? .failure(.closed)
+        snapshot.quorum = quorumResult(of: source)
         (snapshot.source, snapshot.views) = (source.address, views)
         for node in snapshot.unfencedBrokers {
             let reachability = reachability(
@@ -113,14 +117,27 @@ package struct ProbeRound: Sendable {
         return snapshot
     }
 
+    /// Returns the result of DescribeQuorum. A controller that is not active rejects the request. If that controller
+    /// knows an active controller and another request has timed out, the timeout is the result.
+    private func quorumResult(of source: (address: ServerAddress, cluster: ClusterDescription))
+        -> Result<QuorumDescription, ClientError>
+    {
+        let result = quorums[source.address] ?? .failure(.closed)
+        guard isControllers, result.error != nil, source.cluster.controllerID != .none else {
+            return result
+        }
+        let errors = addresses.compactMap { clusters[$0]?.error ?? quorums[$0]?.error }
+        return errors.first(where: \.isTimeout).map { .failure($0) } ?? result
+    }
+
     private func quorumLeader(through address: ServerAddress) -> BrokerID? {
         guard case .success(let quorum)? = quorums[address] else { return nil }
         return quorum.leaderID
     }
 
     private func serverFoundNoController(_ address: ServerAddress) -> Bool {
-        guard case .failure(let error)? = quorums[address] else { return false }
-        return error.indicatesNoController
+        guard let error = quorums[address]?.error else { return false }
+        return clusters[address]?.value?.lacksController(quorumError: error) == true
     }
 
     private func reachability(

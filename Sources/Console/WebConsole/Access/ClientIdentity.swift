@@ -54,10 +54,12 @@ final class ClientIdentity: Sendable {
         -> ClusterProbe.Outcome
     {
         var client = view.configuration
-        client.operationTimeout = ClusterInspector.operationTimeout
+        client.operationTimeout = ClusterProbe.defaultTimeout
         let probe = ClusterProbe(client, runtime: view.runtime, topics: .none)
         let outcome = await ClusterInspector(client: client, runtime: view.runtime)
-            .inspect(using: probe, readsTimestamps: readsTimestamps)
+            .inspect(
+                using: probe, until: SystemClock.monotonic() + ClusterInspector.defaultTimeout,
+                readsTimestamps: readsTimestamps)
         await probe.close()
         return outcome
     }

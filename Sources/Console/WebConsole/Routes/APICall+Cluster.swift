@@ -222,7 +222,9 @@ extension APICall {
             view.configuration, view.runtime, timeout: .seconds(5)
         ) {
             [view] admin throws(ClientError) in
-            try await Explainer(admin: admin, client: view.configuration, runtime: view.runtime)
+            var client = view.configuration
+            client.operationTimeout = ClusterProbe.defaultTimeout
+            return try await Explainer(admin: admin, client: client, runtime: view.runtime)
                 .explain(subject)
         }
         return object([

@@ -45,7 +45,11 @@ extension Partition {
             isLeaderIncomplete: isLeaderIncomplete ?? false)
         {
         case .uncommitted: return nil
-        case .possiblyCommitted: return .possiblyCommitted
+        case .possiblyCommitted:
+            guard let epoch = log.epoch(at: offset), let current = follower?.leaderEpoch,
+                history.wasHandedOver(key, after: epoch, in: current)
+            else { return .possiblyCommitted }
+            return .noLoss
         case .committed: return impactOfRemovingCommitted(from: offset)
         }
     }

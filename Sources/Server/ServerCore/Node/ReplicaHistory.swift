@@ -24,7 +24,12 @@ public final class ReplicaHistory: Sendable {
     /// The offset of the quorum recovery that `topics` starts from, or nil if the quorum was never recovered.
     private let recoveryOffset = Mutex<Offset?>(nil)
 
+    private let followsCleanShutdown = Atomic(false)
+
     init() {}
+
+    /// Records that this broker's previous process has shut down cleanly.
+    public func recordCleanShutdown() { followsCleanShutdown.store(true, ordering: .relaxed) }
 
     /// Adds the partition changes in `records`. `image` is the result of replaying them.
     public func record(_ records: [MetadataRecord], image: MetadataImage, node: BrokerID) {
@@ -79,6 +84,16 @@ public final class ReplicaHistory: Sendable {
     /// Returns true if the partition had an unclean leader election after `epoch`.
     public func hadUncleanElection(_ key: PartitionKey, after epoch: LeaderEpoch) -> Bool {
         leadership(of: key).map { $0.lastUncleanEpoch > epoch } ?? false
+    }
+
+    /// Returns true if this broker has shut down cleanly, and if the partition's current leader was elected cleanly in
+    /// the epoch directly after `epoch`. A restart of that leader would have started another epoch, so the leader has
+    /// every record that was committed in `epoch`.
+    public func wasHandedOver(_ key: PartitionKey, after epoch: LeaderEpoch, in current: LeaderEpoch)
+        -> Bool
+    {
+        followsCleanShutdown.load(ordering: .relaxed) && !hadUncleanElection(key, after: epoch)
+            && Int64(current.rawValue) == Int64(epoch.rawValue) + 1
     }
 
     /// Returns true if `leader` was the partition's leader in `epoch`, and no other broker has been the leader since.

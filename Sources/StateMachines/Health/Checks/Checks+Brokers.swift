@@ -133,11 +133,7 @@ extension ClusterObservations {
                 "Broker \(id) is running, but its advertised address is unreachable from here.",
                 evidence: "\(address): \(reason)",
                 remedies: [.advertiseReachableAddress(of: broker.id)])
-        case .unresponsive(let reason):
-            return HealthFinding(
-                .error, .silentBroker,
-                "Broker \(id) accepts connections but does not respond: it is frozen or overloaded.",
-                evidence: "\(address): \(reason)", remedies: remedies(toRestore: [broker.id]))
+        case .unresponsive(let reason): return timeoutFinding(broker, "\(address): \(reason)")
         case .otherCluster(let other):
             return HealthFinding(
                 .error, .advertisedListener,
@@ -151,6 +147,21 @@ extension ClusterObservations {
                 evidence: "the server at \(address) is not broker \(id)",
                 remedies: [.advertiseOwnAddress(of: broker.id)])
         }
+    }
+
+    private func timeoutFinding(_ broker: BrokerObservation, _ reason: String) -> HealthFinding {
+        let id = broker.id
+        guard unresponsiveBrokers.contains(id) else {
+            return HealthFinding(
+                unverified: .silentBroker,
+                "Broker \(id.rawValue) has not responded in time, so it was not examined.",
+                reason: reason,
+                remedies: [.repeatWithLongerTimeout, .checkSilentBroker(id)])
+        }
+        return HealthFinding(
+            .error, .silentBroker,
+            "Broker \(id.rawValue) does not respond, and has stopped fetching the metadata from the controller.",
+            evidence: reason, remedies: remedies(toRestore: [id]))
     }
 
     // MARK: The brokers' own problems
@@ -254,9 +265,6 @@ extension ClusterObservations {
 }
 
 extension NodeObservations {
-    /// The remaining validity below which a certificate is reported.
-    private static let certificateNotice = Duration.hours(24 * 14)
-
     /// Reports the certificates that are not valid yet, that have expired or that expire soon.
     package var certificateFindings: [HealthFinding] {
         prematureCertificateFindings + expiryFindings
@@ -282,7 +290,7 @@ extension NodeObservations {
     }
 
     private var expiryFindings: [HealthFinding] {
-        certificates.filter { $0.expiresAt - now < Self.certificateNotice }.map { certificate in
+        certificates.filter { $0.expiresAt - now <= $0.notice }.map { certificate in
             let (listener, expiry) = (certificate.listener, certificate.expiresAt)
             let isExpired = expiry <= now
             let consequence =
@@ -298,5 +306,18 @@ extension NodeObservations {
                     + (isExpired ? [.restartWithRenewedCertificate] : [])
             ).about(broker: id).due(at: expiry)
         }
+    }
+}
+
+extension NodeObservations.Certificate {
+    private static let noticeMax = Duration.hours(24 * 14)
+    /// The period of validity divided by the notice. The tools that issue short-lived certificates renew each
+    /// certificate before the last eighth of its period of validity.
+    private static let noticeDivisor = 8
+
+    /// The remaining validity at which the certificate is reported.
+    fileprivate var notice: Duration {
+        guard let validFrom else { return Self.noticeMax }
+        return min(Self.noticeMax, max(expiresAt - validFrom, .zero) / Self.noticeDivisor)
     }
 }

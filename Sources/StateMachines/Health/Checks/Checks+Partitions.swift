@@ -76,7 +76,8 @@ extension ClusterObservations {
 
     /// Reports leaders and in-sync followers that do not respond, but that the controller has not replaced yet.
     var unresponsiveReplicaFindings: [HealthFinding] {
-        brokers.filter { !$0.isFenced && $0.reachability.isUnresponsive }.flatMap { broker in
+        let unresponsive = unresponsiveBrokers
+        return brokers.filter { !$0.isFenced && unresponsive.contains($0.id) }.flatMap { broker in
             let id = broker.id
             let members = partitions.filter { $0.inSyncReplicas.contains(id) && $0.leader != .none }
             let led = members.filter { $0.leader == id }.map(\.name)

@@ -58,7 +58,7 @@ extension ClusterObservations {
             absent.formUnion(voters)
             evidence.append("\(voters.count) of \(described.voters.count) voters do not fetch")
         } else {
-            evidence.append("no active controller responded to DescribeQuorum")
+            evidence.append("no responding node is in contact with an active controller")
         }
         let stalled = observedNodes.filter { $0.isController && $0.stall != nil }
         evidence += stalled.map { "node \($0.id.rawValue) is running, but \($0.stall ?? "")" }
@@ -75,8 +75,25 @@ extension ClusterObservations {
         ]
     }
 
-    /// Returns the remedies for a lost quorum. The remedies omit the quorum recovery if invalid certificates, stalls or
-    /// broken links explain the loss, because these causes leave the metadata intact.
+    /// True if a connection has shown that a node's process is absent, and no request to a node has timed out. A node
+    /// whose request has timed out may still be running with intact metadata.
+    private var hasOnlyAbsentNodes: Bool {
+        let brokerFailures = brokers.compactMap { broker -> FailureEvidence? in
+            switch broker.reachability {
+            case .down(let reason): FailureEvidence(reason)
+            case .unresponsive: .timeout
+            case .reachable, .notProbed, .advertisedAddressUnreachable, .otherCluster, .otherNode:
+                nil
+            }
+        }
+        let reasons = failedControllers.map(\.reason) + voterLinks.map(\.target.cause)
+        let failures = brokerFailures + reasons.map { FailureEvidence($0) }
+        return failures.contains(.serverAbsent) && !failures.contains(.timeout)
+    }
+
+    /// Returns the remedies for a lost quorum. The remedies include the quorum recovery only if nodes are known to be
+    /// absent. They omit the quorum recovery if invalid certificates, stalls or broken links explain the loss, because
+    /// these causes leave the metadata intact.
     private func remedies(
         forQuorumLoss absent: Set<BrokerID>, stalled: Set<BrokerID>, brokenLinks: [BrokenLink]
     ) -> [Remedy] {
@@ -89,7 +106,8 @@ extension ClusterObservations {
         let network: [Remedy] = isSeparated ? [.connectVoters] : []
         let unexplained = absent.subtracting(stalled).union(brokenLinks.map(\.target.id))
         guard isSeparated || !stalled.isEmpty, unexplained.isSubset(of: responding) else {
-            return remedies(toRestoreVoters: absent.union(stalled)) + network + [.recoverQuorum]
+            return remedies(toRestoreVoters: absent.union(stalled)) + network
+                + (hasOnlyAbsentNodes ? [.recoverQuorum] : [])
         }
         return (stalled.isEmpty ? [] : [.examineRunningNodes(stalled.sorted())]) + network
     }
@@ -100,7 +118,12 @@ extension ClusterObservations {
         guard let active = activeQuorum else { return [] }
         let (count, replaced) = (active.voters.count, active.replacedVoters)
         let activeCount = count - inactiveVoters.count
-        let risk = activeCount > active.majority ? "" : " One more failure will stop the quorum."
+        let risk =
+            switch activeCount - active.majority {
+            case 1...: ""
+            case 0: " One more failure will stop the quorum."
+            default: " The quorum will stop unless a majority of the voters becomes active again."
+            }
         let tally =
             "\(activeCount) of \(count) voters are active, and \(active.majority) are needed"
         var findings = replaced.map { voter in
@@ -222,7 +245,7 @@ extension BrokerObservation {
         if isFenced { return "is fenced" }
         switch reachability {
         case .down: return "is down or unreachable"
-        case .unresponsive: return "accepts connections but does not respond"
+        case .unresponsive: return "has not responded in time"
         case .reachable, .notProbed, .advertisedAddressUnreachable, .otherCluster, .otherNode:
             return nil
         }

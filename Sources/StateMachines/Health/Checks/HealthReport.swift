@@ -38,16 +38,18 @@ package struct HealthReport: Sendable {
 
     /// Returns the finding for a cluster in which no server responds.
     ///
-    /// - Parameter isFrozen: True if all servers have accepted their connections.
-    package static func noResponseFinding(isFrozen: Bool, evidence: String, remedy: Remedy)
+    /// - Parameter hasTimeout: True if the request to any server has timed out. That server may be working.
+    package static func noResponseFinding(hasTimeout: Bool, evidence: String, remedy: Remedy)
         -> HealthFinding
     {
-        HealthFinding(
-            .error, .noBroker,
-            isFrozen
-                ? "No broker responds, although connections are accepted: the server is frozen, "
-                    + "overloaded or not a Kafka broker."
-                : "No broker is reachable.", evidence: evidence, remedies: [remedy])
+        guard hasTimeout else {
+            return HealthFinding(
+                .error, .noBroker, "No broker is reachable.", evidence: evidence, remedies: [remedy])
+        }
+        return HealthFinding(
+            unverified: .noBroker,
+            "No broker has responded in time, so the cluster was not examined.", reason: evidence,
+            remedies: [.repeatWithLongerTimeout, remedy])
     }
 }
 
@@ -83,15 +85,15 @@ extension ClusterObservations {
         if let topicsFailure {
             findings.append(
                 HealthFinding(
-                    .error, .topicsUnknown,
+                    unverified: .topicsUnknown,
                     "The topics could not be listed, so their partitions were not checked.",
-                    evidence: topicsFailure, remedies: [.repeatAfterOtherFindings]))
+                    reason: topicsFailure, remedies: [.repeatAfterOtherFindings]))
         }
         if case .unknown(let reason) = quorum, observingNode == nil {
             findings.append(
                 HealthFinding(
-                    .warning, .quorumUnknown, "The metadata quorum was not examined.",
-                    evidence: reason, remedies: [.repeatWithPermission]))
+                    unverified: .quorumUnknown, "The metadata quorum was not examined.",
+                    reason: reason, remedies: [.repeatCheck(after: reason)]))
         }
         // Other checks report the brokers that are fenced or that the observer cannot reach.
         let expected = brokers.filter {
@@ -101,9 +103,9 @@ extension ClusterObservations {
             guard let gap = missingObservation(of: id) else { continue }
             findings.append(
                 HealthFinding(
-                    .warning, .brokerUnknown,
+                    unverified: .brokerUnknown,
                     "The disks, certificates and records of node \(id.rawValue) were not fully examined.",
-                    evidence: gap, remedies: [.repeatWithPermission, .readLog(of: id)]
+                    reason: gap, remedies: [.repeatCheck(after: gap), .readLog(of: id)]
                 ).about(broker: id))
         }
         let absent = absentVoters
@@ -113,9 +115,9 @@ extension ClusterObservations {
             }
             findings.append(
                 HealthFinding(
-                    .warning, .controllerUnknown,
+                    unverified: .controllerUnknown,
                     "The disk and the certificates of controller \(id.rawValue) were not fully examined.",
-                    evidence: gap, remedies: [.reachController(id)]
+                    reason: gap, remedies: [.reachController(id)]
                 ).about(broker: id))
         }
         return findings + unknownConfigFindings + kafkaNodeFindings
@@ -126,9 +128,9 @@ extension ClusterObservations {
         let findings = brokers.compactMap { broker in
             broker.replicaSettingsFailure.map {
                 HealthFinding(
-                    .warning, .brokerUnknown,
+                    unverified: .brokerUnknown,
                     "The replication settings of broker \(broker.id.rawValue) were not examined.",
-                    evidence: $0, remedies: [.repeatWithConfigPermission]
+                    reason: $0, remedies: [.repeatWithConfigPermission]
                 ).about(broker: broker.id)
             }
         }

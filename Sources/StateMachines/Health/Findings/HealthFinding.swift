@@ -17,7 +17,7 @@ public struct HealthFinding: Hashable, Sendable {
         }
     }
 
-    public var severity: Severity
+    public internal(set) var severity: Severity
     /// The identifier of the check, for use in scripts.
     public let check: String
     public internal(set) var problem: String
@@ -30,6 +30,8 @@ public struct HealthFinding: Hashable, Sendable {
     public private(set) var partitions: [TopicPartition] = []
     /// The time at which a risk is expected to become a failure.
     public private(set) var deadline: Timestamp?
+    /// True if the finding reports that something could not be observed.
+    package private(set) var reportsMissingObservation = false
 
     private init(
         _ severity: Severity, id: String, _ problem: String, evidence: String, remedies: [Remedy]
@@ -57,6 +59,28 @@ public struct HealthFinding: Hashable, Sendable {
         evidence: String, remedies: [Remedy]
     ) {
         self.init(severity, id: check.rawValue, problem, evidence: evidence, remedies: remedies)
+    }
+
+    /// Creates a finding about a part of the cluster that was not observed, for example because a request timed out.
+    ///
+    /// A missing observation does not show that anything has failed (decision 0504). The finding is therefore never an
+    /// error, causes at most the verdict `unverified`, and omits every remedy that discards data.
+    init(unverified check: HealthCheck, _ problem: String, reason: String, remedies: [Remedy]) {
+        self.init(unverifiedID: check.rawValue, problem, reason: reason, remedies: remedies)
+    }
+
+    /// Creates a finding about the progress of a partition or a group that was not observed.
+    package init(
+        unverifiedProgress check: ProgressCheck, _ problem: String, reason: String,
+        remedies: [Remedy]
+    ) {
+        self.init(unverifiedID: check.rawValue, problem, reason: reason, remedies: remedies)
+    }
+
+    private init(unverifiedID id: String, _ problem: String, reason: String, remedies: [Remedy]) {
+        let harmless = remedies.filter { !$0.discardsData }
+        self.init(.warning, id: id, problem, evidence: reason, remedies: harmless)
+        reportsMissingObservation = true
     }
 
     /// Creates a finding about a planned migration from Apache Kafka or Kafka Connect.
@@ -102,10 +126,11 @@ public struct HealthFinding: Hashable, Sendable {
         checks.contains { $0.rawValue == check }
     }
 
-    /// True if the finding reports that something could not be observed.
-    package var reportsMissingObservation: Bool {
-        isOf(.quorumUnknown, .brokerUnknown, .controllerUnknown)
-            || check == ProgressCheck.selfAssigned.rawValue
+    /// The finding with the severity `warning`, for a command that continues despite the finding.
+    package var asWarning: HealthFinding {
+        var finding = self
+        finding.severity = .warning
+        return finding
     }
 
     /// Returns the finding restricted to the `examined` partitions, or nil if the finding cannot affect these

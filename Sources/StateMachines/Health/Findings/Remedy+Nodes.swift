@@ -35,6 +35,12 @@ extension Remedy {
                 + "if it does not recover")
     }
 
+    static func checkSilentBroker(_ id: BrokerID) -> Remedy {
+        .keepingData(
+            "check that the process of broker \(id.rawValue) is running, and that this machine reaches the address in "
+                + "its advertised.listeners")
+    }
+
     static func readLog(of id: BrokerID) -> Remedy {
         .keepingData("read the log of node \(id.rawValue), and check its disks")
     }
@@ -138,8 +144,17 @@ extension Remedy {
         "correct the clock of the producer, or limit message.timestamp.after.max.ms; the note remains until the "
             + "timestamps have passed or the records are deleted")
 
-    static let repeatWithPermission = keepingData(
-        "repeat the check, with a principal that has the Describe permission on the cluster")
+    package static let repeatWithLongerTimeout = keepingData(
+        "if the network or a machine is slow, repeat the check with a higher --timeout-ms")
+
+    /// Returns the remedy for an observation that is missing for the given reason.
+    static func repeatCheck(after reason: String) -> Remedy {
+        FailureEvidence(reason) == .timeout
+            ? .repeatWithLongerTimeout
+            : .keepingData(
+                "repeat the check, with a principal that has the Describe permission on the cluster"
+            )
+    }
 
     static let repeatWithConfigPermission = keepingData(
         "repeat the check, with a principal that has the DescribeConfigs permission on the cluster and the topics"

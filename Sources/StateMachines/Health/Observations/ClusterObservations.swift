@@ -59,9 +59,18 @@ package struct ClusterObservations: Sendable {
         }
     }
 
-    /// The brokers that are down or that do not respond to requests.
+    /// The brokers for which evidence exists that they do not respond to clients. A timeout of the observer's request
+    /// counts only if the controller confirms the failure.
     package var unresponsiveBrokers: Set<BrokerID> {
-        Set(brokers.filter(\.reachability.isUnresponsive).map(\.id))
+        let failed = brokers.filter { broker in
+            switch broker.reachability {
+            case .down: true
+            case .unresponsive: broker.isFenced || quorum.described?.isSilent(broker.id) == true
+            case .reachable, .notProbed, .advertisedAddressUnreachable, .otherCluster, .otherNode:
+                false
+            }
+        }
+        return Set(failed.map(\.id))
     }
 }
 
@@ -104,21 +113,13 @@ package enum Reachability: Hashable, Sendable {
     case reachable
     /// The broker is running, but its advertised address is not reachable from this machine.
     case advertisedAddressUnreachable(reason: String)
-    /// The connection failed, and nothing indicates that the broker is running.
+    /// The connection was refused or closed, and nothing indicates that the broker is running.
     case down(reason: String)
-    /// The broker accepts connections but does not respond.
+    /// The connection or the request timed out, which does not show that the broker has failed.
     case unresponsive(reason: String)
     case otherCluster(String)
     case otherNode
     case notProbed
-
-    /// True if the broker is down or does not respond to requests.
-    package var isUnresponsive: Bool {
-        switch self {
-        case .down, .unresponsive: true
-        case .reachable, .notProbed, .advertisedAddressUnreachable, .otherCluster, .otherNode: false
-        }
-    }
 }
 
 /// One server's view of the cluster.

@@ -3,9 +3,9 @@ package import Model
 /// The result of describing the metadata quorum.
 package enum QuorumState: Sendable {
     case described(QuorumObservation)
-    /// No active controller responded.
+    /// The responding nodes report that they know no active controller. A timeout alone never causes this state.
     case noLeader
-    /// The quorum could not be described for another reason, such as a missing ACL.
+    /// The quorum could not be described for another reason, such as a missing ACL or a timeout.
     case unknown(reason: String)
 
     /// True if no controller is active, or if the active controller has lost its majority and is about to resign.
@@ -14,7 +14,7 @@ package enum QuorumState: Sendable {
         case .noLeader: true
         case .unknown: false
         case .described(let quorum):
-            quorum.leader == .none || quorum.absentVoters.count * 2 >= max(quorum.voters.count, 1)
+            quorum.leader == .none || quorum.silentVoterCount * 2 >= max(quorum.voters.count, 1)
         }
     }
 
@@ -49,6 +49,9 @@ package struct QuorumObservation: Sendable {
     /// The time without a fetch after which a replica is considered absent. A running replica fetches at least every
     /// 500 ms.
     package static let fetchTimeout = Duration.milliseconds(1_500)
+    /// The time without a fetch after which the leader's view counts as evidence that a node has stopped working. A
+    /// node on an overloaded machine can exceed `fetchTimeout` although it works.
+    private static let silenceMax = Duration.seconds(5)
     /// How long a fetching voter may stay behind the high watermark before it no longer counts as active.
     private static let lagTimeout = Duration.seconds(5)
 
@@ -82,6 +85,17 @@ package struct QuorumObservation: Sendable {
 
     private func isFetching(_ replica: Replica) -> Bool {
         timeSinceFetch(of: replica).map { $0 <= Self.fetchTimeout } ?? false
+    }
+
+    /// Returns true if the leader has received no fetch from the node for a long time.
+    func isSilent(_ id: BrokerID) -> Bool {
+        timeSinceFetch(ofNode: id).map { $0 > Self.silenceMax } ?? false
+    }
+
+    /// The number of voters that have not fetched for a long time. A voter that has never fetched from this leader does
+    /// not count, because the leader may have just been elected.
+    fileprivate var silentVoterCount: Int {
+        voters.count { $0.id != leader && timeSinceFetch(of: $0) ?? .zero > Self.silenceMax }
     }
 
     /// The voters that have not fetched recently. The fetches of an observer with a voter's node ID do not count.

@@ -29,10 +29,11 @@ package enum DoctorCommand: Tool {
             try arguments.checkMutuallyExclusive("config", "command-config")
             report = try await NodeInspector(host: host, path: path).report()
         } else {
-            let client = try host.clientConfiguration(arguments)
+            let client = try host.probeConfiguration(arguments)
             let probe = ClusterProbe(client, runtime: try host.runtime(), topics: .none)
             let snapshot = try await host.inspectCluster(
-                client, using: probe, arguments, readsTimestamps: true)
+                client, using: probe, arguments, until: host.inspectionDeadline(client, arguments),
+                readsTimestamps: true)
             await probe.close()
             report = DoctorReport(
                 findings: HealthReport(snapshot.observations).findings,

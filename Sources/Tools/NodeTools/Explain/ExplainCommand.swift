@@ -48,8 +48,8 @@ package enum ExplainCommand: Tool {
         }
         let admin = try await host.diagnosticAdmin(client, arguments)
         let explainer = Explainer(
-            admin: admin, client: client, runtime: try host.runtime(),
-            observation: observation ?? Explainer.defaultObservation)
+            admin: admin, client: try host.probeConfiguration(arguments),
+            runtime: try host.runtime(), observation: observation ?? Explainer.defaultObservation)
         let explanation = try await requireSuccess(await explainer.explain(subject))
         await admin.close()
         let lines =

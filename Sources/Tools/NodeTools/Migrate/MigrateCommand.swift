@@ -65,7 +65,7 @@ package enum MigrateCommand: Tool {
                 "controller-config", to: "command-config")
             : arguments
         return MigrationObserver(
-            client: try host.clientConfiguration(arguments),
+            client: try host.probeConfiguration(arguments),
             controllerClient: try host.clientConfiguration(controllerArguments),
             runtime: try host.runtime())
     }

@@ -2,6 +2,8 @@ internal import ClientRuntime
 internal import Diagnostics
 internal import Model
 internal import ToolKit
+internal import Wire
+internal import WireMessages
 
 /// The lag of a cluster's groups, as far as the reachable brokers report it. Share groups are not included.
 struct GroupLags: Sendable {
@@ -18,6 +20,8 @@ struct GroupLags: Sendable {
 
     /// The maximum number of groups whose offsets are fetched from one coordinator.
     static let groupsPerBrokerMax = 1_000
+    /// The number of groups in one OffsetFetch request (KIP-709).
+    private static let groupsPerRequest = 200
 
     /// The groups, sorted by descending lag.
     var groups: [Group] = []
@@ -97,12 +101,30 @@ struct GroupLags: Sendable {
             if listed.count > groupsPerBrokerMax {
                 result.errors.append("\(broker) has more than \(groupsPerBrokerMax) groups")
             }
-            for group in listed.prefix(groupsPerBrokerMax) {
-                let offsets = try await probe.request(to: node.address) {
-                    admin throws(ClientError) in try await admin.listGroupOffsets(group.id)
+            var remaining = listed.prefix(groupsPerBrokerMax)
+            var errors: Set<String> = []
+            while !remaining.isEmpty {
+                let batch = remaining.prefix(groupsPerRequest)
+                remaining = remaining.dropFirst(groupsPerRequest)
+                let request = OffsetFetchRequest(
+                    groups: batch.map { .init(groupID: $0.id, topics: nil) })
+                let response = try await probe.request(to: node.address) {
+                    admin throws(ClientError) in
+                    try await admin.send(request, versions: 8...9).message
                 }.get()
-                result.groups.append(
-                    Group(id: group.id, state: group.state, committed: offsets.mapValues(\.offset)))
+                let states = Dictionary(batch.map { ($0.id, $0.state) }) { $1 }
+                for group in response.groups {
+                    guard group.errorCode == .none else {
+                        if errors.insert(group.errorCode.name).inserted {
+                            result.errors.append("\(broker): \(group.errorCode.name)")
+                        }
+                        continue
+                    }
+                    result.groups.append(
+                        Group(
+                            id: group.groupID, state: states[group.groupID] ?? "",
+                            committed: CommittedOffset.byPartition(group).mapValues(\.offset)))
+                }
             }
         } catch {
             result.errors.append("\(broker): \(error.probeReason)")

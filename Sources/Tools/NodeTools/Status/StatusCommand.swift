@@ -24,25 +24,28 @@ package enum StatusCommand: Tool {
     /// Moves the terminal's cursor home and clears the screen.
     private static let clearScreen = "\u{1B}[H\u{1B}[2J"
 
-    /// Prints the cluster status. Exits with 0 if the cluster is healthy, 2 if it is degraded, 3 if part of it is
-    /// unavailable, and 1 if no broker can be inspected. `doctor` uses the same codes.
+    /// Prints the cluster status. Exits with 0 if the cluster is healthy, 2 if it is degraded or unverified, 3 if
+    /// part of it is unavailable, and 1 if no broker can be inspected. `doctor` uses the same codes.
     package static func run(
         _ arguments: Arguments, on host: ToolContext
     ) async throws(ToolFailure) -> Int32 {
         let seconds = try arguments.number("watch", in: 1...86_400) ?? defaultIntervalSeconds
-        let client = try host.clientConfiguration(arguments)
+        let client = try host.probeConfiguration(arguments)
         let probe = ClusterProbe(client, runtime: try host.runtime(), topics: .none)
         let isJSON = arguments.has("json")
         guard arguments.has("watch") else {
-            let snapshot = try await host.inspectCluster(client, using: probe, arguments)
-            let report = await report(on: snapshot, probe)
+            let deadline = host.inspectionDeadline(client, arguments)
+            let snapshot = try await host.inspectCluster(
+                client, using: probe, arguments, until: deadline)
+            let report = await report(on: snapshot, probe, until: deadline)
             for line in isJSON ? [report.json.rendered] : report.lines { host.output.line(line) }
             await probe.close()
             return report.health.verdict.exitCode
         }
         let inspector = ClusterInspector(client: client, runtime: try host.runtime())
         repeat {
-            let lines = try await refresh(inspector, probe, isJSON: isJSON)
+            let lines = try await refresh(
+                inspector, probe, until: host.inspectionDeadline(client, arguments), isJSON: isJSON)
             var text = lines.map { $0 + "\n" }.joined()
             if !isJSON {
                 let screen =
@@ -57,25 +60,27 @@ package enum StatusCommand: Tool {
 
     /// Returns the output of one `--watch` refresh. An unreachable cluster does not end the command.
     private static func refresh(
-        _ inspector: ClusterInspector, _ probe: ClusterProbe, isJSON: Bool
+        _ inspector: ClusterInspector, _ probe: ClusterProbe, until deadline: Instant, isJSON: Bool
     ) async throws(ToolFailure) -> [String] {
-        let outcome = await inspector.inspect(using: probe)
+        let outcome = await inspector.inspect(using: probe, until: deadline)
         if case .unreachable(let failures) = outcome {
             let finding = failures.noResponseFinding
             let json: JSONValue = ["health": "unreachable", "problems": [finding.json]]
             return isJSON ? [json.rendered] : finding.lines
         }
-        let report = await report(on: try outcome.get(), probe)
+        let report = await report(on: try outcome.get(), probe, until: deadline)
         return isJSON ? [report.json.rendered] : report.lines
     }
 
-    private static func report(on snapshot: ClusterSnapshot, _ probe: ClusterProbe) async
-        -> StatusReport
-    {
-        let drained = await drainedBrokers(snapshot, probe)
-        return StatusReport(
-            snapshot: snapshot, groups: await GroupLags.fetch(snapshot, using: probe),
-            drainedBrokers: drained)
+    private static func report(
+        on snapshot: ClusterSnapshot, _ probe: ClusterProbe, until deadline: Instant
+    ) async -> StatusReport {
+        await withDeadline(deadline) {
+            let drained = await drainedBrokers(snapshot, probe)
+            return StatusReport(
+                snapshot: snapshot, groups: await GroupLags.fetch(snapshot, using: probe),
+                drainedBrokers: drained)
+        }
     }
 
     /// Returns the brokers that are drained or being decommissioned, or nil if the broker configs cannot be read.

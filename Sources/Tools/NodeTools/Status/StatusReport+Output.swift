@@ -15,7 +15,7 @@ extension StatusReport {
             ["Cluster \(snapshot.cluster.clusterID): \(health.verdict.rawValue)", quorumLine]
                 + [snapshot.metadataSummary, toleranceLine].compactMap { $0 },
             Self.lines(of: health.problems), nodeLines, partitionLines, groupLines, mirrorLines,
-            Self.lines(of: notes.filter { $0.isOf(.setAside) }),
+            Self.lines(of: setAsideNotes),
         ]
         return Array(sections.filter { !$0.isEmpty }.joined(separator: [""])).map(
             TextFormatting.printable)
@@ -25,6 +25,13 @@ extension StatusReport {
         let rest = findings.count - rowsMax
         return findings.prefix(rowsMax).flatMap(\.lines)
             + (rest > 0 ? ["... and \(rest) more (see martlet doctor)"] : [])
+    }
+
+    /// The notes about set-aside records. The list is empty if the nodes know that none of these records were lost.
+    private var setAsideNotes: [HealthFinding] {
+        let summaries = observed.observedNodes.flatMap(\.setAside)
+        return summaries.allSatisfy { $0.impact == "no-loss" }
+            ? [] : notes.filter { $0.isOf(.setAside) }
     }
 
     private var toleranceLine: String? {
@@ -42,7 +49,7 @@ extension StatusReport {
             guard !snapshot.isQuorumLost, case .failure(let error) = snapshot.quorum else {
                 return "Quorum: no leader; the leaders and replicas below are stale"
             }
-            return "Quorum: unknown (\(error.description))"
+            return "Quorum: unknown (\(error.probeReason))"
         }
         let count = quorum.voters.count
         let disagrees = health.problems.contains {

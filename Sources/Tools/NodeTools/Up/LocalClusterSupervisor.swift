@@ -145,8 +145,9 @@ struct LocalClusterSupervisor {
     }
 
     private func watchCluster(_ plan: LocalClusterLayout, site: Int) -> Task<Void, Never> {
-        let probe = ClusterProbe(
-            ClientConfiguration(bootstrapServers: plan.servers), runtime: runtime, topics: .all)
+        var client = ClientConfiguration(bootstrapServers: plan.servers)
+        client.operationTimeout = ClusterProbe.defaultTimeout
+        let probe = ClusterProbe(client, runtime: runtime, topics: .all)
         return Task { [feed = events.continuation, count = plan.nodeCount] in
             var interval = Self.startProbeInterval
             repeat {

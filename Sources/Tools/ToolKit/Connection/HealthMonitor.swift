@@ -10,6 +10,9 @@ package actor HealthMonitor {
     static let environmentSwitch = "MARTLET_HEALTH_CHECK"
     /// The interval between health checks.
     static let interval = Duration.milliseconds(750)
+    /// How long the monitor waits for a first response. This time is shorter than `ToolContext.bootstrapTimeout`, so
+    /// that the monitor reports the missing response before the tool fails.
+    private static let responseTimeout = Duration.seconds(7)
 
     /// Transitions: idle → checking → monitoring → stopped, and any state → stopped.
     private enum State {
@@ -29,6 +32,8 @@ package actor HealthMonitor {
         guard case .idle = state, HostProcess.environment[Self.environmentSwitch] != "off" else {
             return
         }
+        var configuration = configuration
+        configuration.operationTimeout = Self.responseTimeout
         do {
             let probe = ClusterProbe(configuration, runtime: try host.runtime(), topics: topics)
             state = .checking(waiters: [])

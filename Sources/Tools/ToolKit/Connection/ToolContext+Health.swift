@@ -1,5 +1,7 @@
 package import ClientRuntime
 package import Diagnostics
+package import Model
+internal import Platform
 
 extension ToolContext {
     /// The maximum delay before the health monitor starts; it starts earlier if the tool connects. The delay lets a
@@ -27,6 +29,27 @@ extension ToolContext {
         }
     }
 
+    /// Returns the client configuration for a `ClusterProbe`, whose default timeout is shorter than the client's.
+    package func probeConfiguration(_ arguments: Arguments) throws(ToolFailure)
+        -> ClientConfiguration
+    {
+        var configuration = try clientConfiguration(arguments)
+        if !arguments.has("timeout-ms") {
+            configuration.operationTimeout = min(
+                ClusterProbe.defaultTimeout, configuration.operationTimeout)
+        }
+        return configuration
+    }
+
+    /// Returns the time by which an inspection of the cluster that starts now must have ended.
+    package func inspectionDeadline(_ configuration: ClientConfiguration, _ arguments: Arguments)
+        -> Instant
+    {
+        SystemClock.monotonic()
+            + (arguments.has("timeout-ms")
+                ? configuration.operationTimeout : ClusterInspector.defaultTimeout)
+    }
+
     /// Returns a connected admin client for a tool that diagnoses the cluster itself.
     package func diagnosticAdmin(
         _ configuration: ClientConfiguration, _ arguments: Arguments
@@ -34,18 +57,25 @@ extension ToolContext {
         try await connect(
             configuration,
             within: arguments.has("timeout-ms")
-                ? Self.bootstrapTimeout : Self.diagnosticConnectTimeout)
+                ? configuration.operationTimeout : Self.diagnosticConnectTimeout)
     }
 
     /// Observes the whole cluster for the health model. If no server is reachable, the error names a remedy.
     package func inspectCluster(
         _ configuration: ClientConfiguration, using probe: ClusterProbe, _ arguments: Arguments,
-        readsTimestamps: Bool = false
+        until deadline: Instant, readsTimestamps: Bool = false
     ) async throws(ToolFailure) -> ClusterSnapshot {
         let inspector = ClusterInspector(client: configuration, runtime: try runtime())
-        async let outcome = inspector.inspect(using: probe, readsTimestamps: readsTimestamps)
-        try await diagnosticAdmin(configuration, arguments).close()
-        return try await outcome.get()
+        async let inspected = inspector.inspect(
+            using: probe, until: deadline, readsTimestamps: readsTimestamps)
+        do {
+            try await diagnosticAdmin(configuration, arguments).close()
+        } catch {
+            // The probe waits longer for a slow server than this connection attempt does.
+            guard case .snapshot(let snapshot) = await inspected else { throw error }
+            return snapshot
+        }
+        return try await inspected.get()
     }
 
     /// Returns a connected admin client. If no server is reachable within `limit`, the error names a remedy.

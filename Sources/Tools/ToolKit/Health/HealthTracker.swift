@@ -8,6 +8,9 @@ struct HealthTracker: Sendable {
     /// The maximum number of findings that are remembered as printed. Further ones are not printed until the
     /// cluster has recovered.
     static let reportedMax = 50
+    /// How long requests must keep timing out before the monitor reports the timeouts. This time allows a second probe
+    /// round with longer timeouts, and allows a broker to notice that it has lost contact with the controller.
+    static let timeoutReportDelay = Duration.seconds(6)
 
     private let started: Instant
     /// The time since which every probe round has found a suspected failure.
@@ -25,7 +28,8 @@ struct HealthTracker: Sendable {
         _ assessment: HealthAssessment, from start: Instant, to end: Instant
     ) -> [String] {
         suspectedSince = assessment.suspected.isEmpty ? nil : suspectedSince ?? start
-        isConfirming = suspectedSince.map { end - $0 < ClusterProbe.confirmationTime } ?? false
+        let delay = assessment.hasTimeouts ? Self.timeoutReportDelay : ClusterProbe.confirmationTime
+        isConfirming = suspectedSince.map { end - $0 < delay } ?? false
         guard !isConfirming else { return [] }
         let findings = assessment.all
         guard !findings.isEmpty else {
@@ -39,10 +43,7 @@ struct HealthTracker: Sendable {
         let fresh = findings.filter { !reported.contains($0.problem) }
         for finding in fresh.prefix(Self.findingsMax) where reported.count < Self.reportedMax {
             reported.insert(finding.problem)
-            // The command continues, so the finding is a warning here.
-            var warning = finding
-            warning.severity = .warning
-            lines += warning.lines
+            lines += finding.asWarning.lines
         }
         return lines
     }

@@ -1,0 +1,25 @@
+/// The conclusion that an observer may draw from a failed connection or request (decision 0504).
+///
+/// The nodes relay their failures as text, so this type classifies the text of a failure.
+package enum FailureEvidence: Hashable, Sendable {
+    /// No response arrived in time. The server may be working, because the network or the observer may be slow.
+    case timeout
+    /// The network or the server's machine has reported that no process listens at the address.
+    case serverAbsent
+    /// The connection or the request failed for another reason, such as a TLS error or a missing permission.
+    case other
+
+    private static let timeoutTexts = ["timed out", "no response"]
+    private static let absenceTexts = ["refused", "No route to host", "Name or service not known"]
+
+    package init(_ reason: String) {
+        self =
+            if Self.timeoutTexts.contains(where: { reason.contains($0) }) {
+                .timeout
+            } else if Self.absenceTexts.contains(where: { reason.contains($0) }) {
+                .serverAbsent
+            } else {
+                .other
+            }
+    }
+}
