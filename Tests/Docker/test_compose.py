@@ -23,14 +23,16 @@ def readme_commands():
 class Walkthrough(ComposeTest):
     def walk(self, command):
         up, create, produce, kill, describe, consume, start, down = [line.split() for line in readme_commands()]
-        self.assertEqual((up, down), (["up", "-d"], ["down", "-v"]))
+        self.assertEqual((up, down), (["up", "--wait"], ["down", "-v"]))
 
         def typed(words, *more, **options):
             # The test has no terminal, which docker-compose 1 requires without -T.
             return self.compose(words[0], "-T", *words[1:], *more, timeout=45, **options).stdout
 
-        # As a user would, the test does not wait for the health checks.
         self.up(command=command)
+        # docker-compose 1 lacks --wait, so its users do not wait for the health checks.
+        if command == "docker compose":
+            self.compose(*up)
         self.assertIn("Created topic t.", typed(create))
         typed(produce, input="one\ntwo\n")
         self.assertEqual(sorted(typed(consume, "--max-messages", "2").split()), ["one", "two"])

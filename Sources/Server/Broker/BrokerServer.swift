@@ -333,7 +333,7 @@ public final class BrokerServer: Sendable {
             return try MetricsServer(
                 address,
                 of: node,
-                source: .of(node, storage, metrics),
+                source: .of(node, storage, metrics, collectors.catchUp),
                 startHTTPServer: startHTTPServer)
         } catch let error as NetworkError {
             let isDefault = node.configuration.settings.fromFile["http.listener"] == nil

@@ -12,10 +12,11 @@ internal import Telemetry
 /// The handler of `GET /metrics` on one listener. It decides whether a client receives the series that contain names of
 /// topics, groups, users and clients (decision 0162).
 struct MetricsEndpoint: Sendable {
-    /// The two collectors of a node, which its listeners share.
+    /// The two metric collectors and the catch-up check of a node, which its listeners share.
     struct Collectors: Sendable {
         fileprivate let withNames: LoopBound<MetricsCollector>
         fileprivate let withoutNames: LoopBound<MetricsCollector>
+        let catchUp: ReplicaCatchUpCheck
 
         init(
             _ node: Node, _ shards: [LoopBound<Shard>], _ storage: BrokerStorage,
@@ -27,6 +28,7 @@ struct MetricsEndpoint: Sendable {
                     includesNames: includesNames)
                 return LoopBound(collector, on: loop)
             }
+            catchUp = ReplicaCatchUpCheck(node, readingMetadataOf: shards[0])
             (withNames, withoutNames) = (
                 collector(includesNames: true), collector(includesNames: false)
             )
@@ -93,7 +95,7 @@ extension MetricsServer {
         do {
             return try MetricsServer(
                 address, of: node,
-                source: .of(node, storage, metrics), startHTTPServer: startHTTPServer)
+                source: .of(node, storage, metrics, collectors.catchUp), startHTTPServer: startHTTPServer)
         } catch {
             throw StartError(
                 "The node cannot listen on \(address): \(error). Change metrics.listener.")

@@ -23,8 +23,9 @@ final class MetricsServer: Sendable {
 
     /// The providers of the response bodies. The server calls them on its loop.
     struct ResponseProviders: Sendable {
-        /// Returns nil if the node is ready, or else the reason why it is not.
+        /// Returns nil if the node serves its clients, or else the reason why it does not.
         let readinessProblem: @Sendable (Instant) -> String?
+        let catchUp: ReplicaCatchUpCheck
         /// Returns the reason why the node needs a restart, or nil if it is healthy or will recover by itself.
         let livenessProblem: @Sendable (Instant) -> String?
         let metrics: MetricsEndpoint
@@ -90,7 +91,11 @@ private final class ProbeResponder {
         }
         switch request.segments {
         case ["metrics"]: source.metrics.respond(to: request, send)
-        case ["ready"]: probe(source.readinessProblem(loop.now), "ready")
+        case ["ready"]:
+            let problem = source.readinessProblem(loop.now)
+            guard problem == nil, !request.query.contains(where: { $0 == ("exclude", "catch-up") })
+            else { return probe(problem, "ready") }
+            source.catchUp.run(on: loop) { probe($0, "ready") }
         case ["live"]: probe(source.livenessProblem(loop.now), "live")
         case [] where handOff != nil:
             send(HTTPResponse(503, "the console has a key store, so it requires https://"))
@@ -101,9 +106,10 @@ private final class ProbeResponder {
 
 extension MetricsServer.ResponseProviders {
     /// Returns the response providers that report the health and metrics of `node`.
-    static func of(_ node: Node, _ storage: BrokerStorage, _ metrics: MetricsEndpoint)
-        -> MetricsServer.ResponseProviders
-    {
+    static func of(
+        _ node: Node, _ storage: BrokerStorage, _ metrics: MetricsEndpoint,
+        _ catchUp: ReplicaCatchUpCheck
+    ) -> MetricsServer.ResponseProviders {
         let storageFailure: @Sendable () -> String? = {
             guard node.configuration.isBroker, storage.directories.allSatisfy(\.isOffline) else {
                 return nil
@@ -130,7 +136,7 @@ extension MetricsServer.ResponseProviders {
                 case .recovery: "catching up with the metadata, or fenced"
                 case .pendingControlledShutdown, .shuttingDown: "shutting down"
                 }
-            },
+            }, catchUp: catchUp,
             livenessProblem: { now in
                 storageFailure() ?? node.health.livenessProblem(at: now)
             }, metrics: metrics)

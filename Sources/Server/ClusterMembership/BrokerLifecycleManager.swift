@@ -274,7 +274,11 @@ package final class BrokerLifecycleManager {
             return
         }
         guard !idConflicts.isDuplicate else { return retryAsDuplicate(after: cause) }
-        if let registrationDeadline, loop.now >= registrationDeadline {
+        // The timeout does not run while the quorum has no leader. A new cluster needs all its voters, which may start
+        // in any order, and a restart of this node would not help. Waiting cannot resolve a wrong cluster ID.
+        if controllerID == nil, quorumFailureCause() == nil, registrationDeadline != nil {
+            registrationDeadline = loop.now + node.configuration.registrationTimeout
+        } else if let registrationDeadline, loop.now >= registrationDeadline {
             failed?(
                 "The broker did not register within initial.broker.registration.timeout.ms. "
                     + "Last error: \(quorumFailureCause() ?? cause). "

@@ -58,7 +58,7 @@ public enum Tools {
             "Move partitions and upgrade",
             [
                 ReassignPartitionsCommand.self, LeaderElectionCommand.self, FeatureCommand.self,
-                MigrateCommand.self,
+                SafeToStopCommand.self, MigrateCommand.self,
             ]
         ),
         (

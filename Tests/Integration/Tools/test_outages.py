@@ -93,10 +93,10 @@ class Outages(unittest.TestCase):
             )
             for name, words in CLUSTER_TOOLS.items()
         }
-        # `migrate status` does not run the health check. It lists the unreadable quorum as a reason not to stop a node.
-        migrate = tools.pop("migrate")
-        migrate.wait_for("The state of the controller quorum could not be read", "stdout")
-        self.assertEqual(migrate.process.wait(LIMIT), 2, migrate.stdout)
+        # These tools do not run the health check. They list the unreadable quorum as a reason not to stop a node.
+        for tool in tools.pop("migrate"), tools.pop("safe-to-stop"):
+            tool.wait_for("The state of the controller quorum could not be read", "stdout")
+            self.assertEqual(tool.process.wait(LIMIT), 2, tool.stdout)
         for name, tool in tools.items():
             with self.subTest(tool=name):
                 is_report = name in ("doctor", "explain", "status")

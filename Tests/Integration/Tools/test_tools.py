@@ -714,6 +714,7 @@ WRONG = {
     "explain": ["broker", "1"],
     "status": ["--watch", "0"],
     "migrate": ["check", "--wait"],
+    "safe-to-stop": ["--lost-node", "x"],
     "schemas": ["register"],
     "schema-registry-start": [],
     "connect": ["pause"],

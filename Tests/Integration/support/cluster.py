@@ -112,9 +112,10 @@ class Node:
         output.close()
 
     def is_ready(self):
+        """Returns whether the node serves clients. Many tests start a node whose replicas cannot catch up."""
         if self.process.poll() is not None:
             raise NodeFailed(f"node {self.number} exited {self.process.returncode}\n{self.tail()}")
-        url = f"http://{self.cluster.host(self.number)}:{self.cluster.http_port(self.number)}/ready"
+        url = f"http://{self.cluster.host(self.number)}:{self.cluster.http_port(self.number)}/ready?exclude=catch-up"
         try:
             with urllib.request.urlopen(url, timeout=1) as response:
                 return response.status == 200

@@ -49,6 +49,7 @@ CLUSTER_TOOLS = {
     "explain": ["topic", "t"],
     "status": [],
     "migrate": ["status"],
+    "safe-to-stop": [],
     "sweep": ["--config", TIERED_BROKER],
     "tiered-storage": ["take-over", "--config", TIERED_BROKER],
 }

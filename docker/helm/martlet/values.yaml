@@ -149,8 +149,8 @@ podDisruptionBudget:
   enabled: true
   maxUnavailable: 1
 
-# The time for which a rolling update waits after a pod is ready, so that its replicas rejoin the ISR.
-minReadySeconds: 30
+# The time for which a rolling update waits after a pod is ready. A pod is ready when its replicas have rejoined the ISR.
+minReadySeconds: 10
 terminationGracePeriodSeconds: 60
 
 startupProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 150}

@@ -70,7 +70,8 @@ extension SettingTables {
             ),
             .int(
                 "initial.broker.registration.timeout.ms", 60_000,
-                "Time after which a broker shuts down if it cannot register with the controller."),
+                "Time after which a broker shuts down if it cannot register with the active controller. "
+                    + "The time does not run while the broker knows no active controller."),
             .int(
                 "node.id", nil, valid: .atLeast(0), synonyms: ["broker.id"], isRequired: true,
                 "Id of this node. It must be unique among all brokers and controllers."),

@@ -82,7 +82,8 @@ extension ClusterObservations {
         if includesMetadata { topics = Self.topics(in: view.image, node.configuration.settings) }
     }
 
-    private static func topics(in image: MetadataImage, _ settings: BrokerSettings)
+    /// Returns the topics of a metadata image, sorted by name.
+    static func topics(in image: MetadataImage, _ settings: BrokerSettings)
         -> [TopicObservation]
     {
         func dynamicConfig(_ name: String, of topic: Identifier) -> String? {
@@ -103,6 +104,9 @@ extension ClusterObservations {
                     name: TopicPartition(topic.name, number), leader: state.leader ?? .none,
                     replicas: state.replicas, inSyncReplicas: state.isr)
                 (partition.minInSync, partition.addingReplicas) = (minInSync, state.addingReplicas)
+                partition.offlineReplicas = zip(state.replicas, state.directories).filter {
+                    id, directory in image.broker(id)?.hasOnline(directory) == false
+                }.map(\.0)
                 partition.eligibleLeaders = state.eligibleLeaderReplicas
                 partition.lastKnownEligibleLeaders = state.lastKnownELR
                 observed.partitions.append(partition)

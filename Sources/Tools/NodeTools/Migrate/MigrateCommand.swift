@@ -1,7 +1,6 @@
 internal import ClientRuntime
 internal import Diagnostics
 internal import Model
-internal import Platform
 internal import TextFormats
 package import ToolKit
 
@@ -30,14 +29,12 @@ package enum MigrateCommand: Tool {
         Flag(
             "accept-downtime",
             "status: ignore a quorum or partitions that have too few replicas to lose the node."),
+        Flag(
+            "lost-node", .value("id"),
+            "status: do not wait for this node, because it will not return. May be repeated."),
         Flag("json", "Print one JSON object instead of text."),
         Flag.timeout,
     ]
-
-    private static let defaultWaitSeconds: Int64 = 1_800
-    private static let pollInterval = Duration.milliseconds(500)
-    /// The longest time without a progress line while the reasons for waiting do not change.
-    private static let progressInterval = Duration.seconds(10)
 
     /// Runs a subcommand. Both exit with 0 if the migration can proceed and with 1 if they could not inspect the
     /// cluster. `check` exits with 2 for warnings and 3 for errors, and `status` with a `MigrationStatus.Verdict`.
@@ -49,11 +46,13 @@ package enum MigrateCommand: Tool {
             throw invalidSubcommand(subcommand)
         }
         let isCheck = subcommand == "check"
-        let foreign = isCheck ? ["node", "wait", "accept-downtime"] : ["config"]
+        let foreign = isCheck ? ["node", "wait", "accept-downtime", "lost-node"] : ["config"]
         if let flag = foreign.first(where: arguments.has) {
             throw .usage("Option --\(flag) cannot be used with \(subcommand).")
         }
-        return isCheck ? try await check(arguments, host) : try await status(arguments, host)
+        guard !isCheck else { return try await check(arguments, host) }
+        return try await SafeToStopCommand.run(
+            arguments, on: host, using: try observer(arguments, host), namesImplementations: true)
     }
 
     private static func observer(
@@ -105,75 +104,5 @@ package enum MigrateCommand: Tool {
         report.findings += MigrationChecks.generalNotes
         for line in arguments.isJSON ? [report.json] : report.lines { host.output.line(line) }
         return report.exitCode
-    }
-
-    // MARK: status
-
-    private static func status(
-        _ arguments: Arguments, _ host: ToolContext
-    ) async throws(ToolFailure) -> Int32 {
-        let node = try arguments.number("node", in: 0...Int64(Int32.max)).map {
-            BrokerID(Int32($0))
-        }
-        let seconds = try arguments.number("wait", in: 1...604_800) ?? defaultWaitSeconds
-        let observer = try observer(arguments, host)
-        if !arguments.has("wait") {
-            let client = try host.clientConfiguration(arguments)
-            try await host.diagnosticAdmin(client, arguments).close()
-        }
-        let start = SystemClock.monotonic()
-        let deadline = start + .seconds(arguments.has("wait") ? seconds : 0)
-        var progress = (reasons: [String](), printed: start)
-        while true {
-            let outcome = await observe(observer, acceptsDowntime: arguments.has("accept-downtime"))
-            let isLast = SystemClock.monotonic() >= deadline
-            let reasons: [String]
-            switch outcome {
-            case .success(let status):
-                if let node { try requireMember(node, of: status) }
-                let verdict = status.verdict(for: node)
-                guard verdict == .notNow, !isLast else {
-                    let lines =
-                        arguments.isJSON
-                        ? [status.json(for: node).rendered] : status.lines(for: node)
-                    for line in lines { host.output.line(line) }
-                    await observer.probe.close()
-                    return verdict.rawValue
-                }
-                reasons = status.reasons(for: node)
-            case .failure(.unreachable) where !isLast: reasons = ["No broker responds."]
-            case .failure(let failure): throw failure.toolFailure
-            }
-            let now = SystemClock.monotonic()
-            if reasons != progress.reasons || now - progress.printed >= progressInterval {
-                let waited = (now - start).components.seconds
-                for reason in reasons { host.output.error("Waiting (\(waited) s). \(reason)") }
-                progress = (reasons, now)
-            }
-            guard await pause(for: pollInterval) else { return ExitCode.interrupted }
-        }
-    }
-
-    private static func observe(
-        _ observer: MigrationObserver, acceptsDowntime: Bool
-    ) async -> Result<MigrationStatus, MigrationObserver.Failure> {
-        do {
-            let observation = try await observer.observe()
-            return .success(
-                MigrationStatus(
-                    observation.safety, implementations: observation.implementations,
-                    acceptsDowntime: acceptsDowntime))
-        } catch {
-            return .failure(error)
-        }
-    }
-
-    private static func requireMember(_ node: BrokerID, of status: MigrationStatus)
-        throws(ToolFailure)
-    {
-        guard status.listsAllNodes, !status.nodes.contains(where: { $0.id == node }) else { return }
-        throw .failed(
-            "Node \(node.rawValue) is not a broker or voter of this cluster. Its nodes are "
-                + "\(status.nodes.map { "\($0.id.rawValue)" }.joined(separator: ", ")).")
     }
 }

@@ -71,7 +71,7 @@ enum MigrationChecks {
             findings.append(
                 HealthFinding(
                     .warning, "kafka-version", "Replacing nodes older than Kafka 4 is not tested.",
-                    evidence: StopSafety.examples(
+                    evidence: abbreviatedList(
                         old.map { "node \($0.id.rawValue): \($0.implementation.title)" }),
                     remedy: .upgradeToKafka4))
         }
@@ -111,9 +111,9 @@ enum MigrationChecks {
             case .failure(let error): unread.append((partition, error))
             }
         }
-        var findings = old.isEmpty ? [] : [oldMessageFormat(in: StopSafety.examples(old))]
+        var findings = old.isEmpty ? [] : [oldMessageFormat(in: abbreviatedList(old))]
         if let first = unread.first {
-            let subject = "message format of \(StopSafety.examples(unread.map(\.partition)))"
+            let subject = "message format of \(abbreviatedList(unread.map(\.partition)))"
             findings.append(notChecked(subject, first.error, permission: "Read on the topics"))
         }
         return findings

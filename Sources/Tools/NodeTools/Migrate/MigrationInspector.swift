@@ -24,10 +24,8 @@ struct MigrationInspector: Sendable {
         }
         let observation: MigrationObserver.Observation
         do { observation = try await observer.observe() } catch { throw error.toolFailure }
-        let snapshot = observation.safety.snapshot
-        let status = MigrationStatus(
-            observation.safety, implementations: observation.implementations, acceptsDowntime: false
-        )
+        let snapshot = observation.snapshot
+        let status = MigrationStatus(observation)
         let brokers = snapshot.unfencedBrokers.filter { snapshot.reachability[$0.id] == .reachable }
         var findings = MigrationChecks.features(versions.finalizedFeatures)
         findings += MigrationChecks.nodes(status)
@@ -67,7 +65,7 @@ struct MigrationInspector: Sendable {
                 MigrationChecks.finding(
                     setting: setting.name, value: setting.value,
                     origin:
-                        "broker\(brokers.count == 1 ? "" : "s") \(StopSafety.examples(brokers.map(\.rawValue)))"
+                        "broker\(brokers.count == 1 ? "" : "s") \(abbreviatedList(brokers.map(\.rawValue)))"
                 )
             }
     }

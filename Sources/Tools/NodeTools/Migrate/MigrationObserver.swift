@@ -9,7 +9,9 @@ internal import ToolKit
 struct MigrationObserver: Sendable {
     /// The state of the cluster at one time.
     struct Observation: Sendable {
-        let safety: StopSafety
+        let snapshot: ClusterSnapshot
+        /// The voters that have caught up with the quorum leader since the observation began.
+        let caughtUpVoters: Set<BrokerID>
         let implementations: [BrokerID: NodeImplementation]
     }
 
@@ -47,7 +49,9 @@ struct MigrationObserver: Sendable {
     }
 
     /// Returns the cluster's current state.
-    func observe() async throws(Failure) -> Observation {
+    ///
+    /// - Parameter identifiesNodes: False to omit the requests for the nodes' implementations.
+    func observe(identifiesNodes: Bool = true) async throws(Failure) -> Observation {
         let first = try Self.snapshot(await probe.run(isQuick: true))
         let caughtUp = await caughtUpVoters(since: first)
         // The partitions are read after the wait for the voters, so that they are as recent as possible.
@@ -55,12 +59,12 @@ struct MigrationObserver: Sendable {
         let reachable = snapshot.unfencedBrokers.filter {
             snapshot.reachability[$0.id] == .reachable
         }
-        var reassignments = Result<[OngoingReassignment], ClientError>.failure(.closed)
         if let source = reachable.first?.address {
             await addMinInSync(to: &snapshot, from: source)
-            reassignments = await probe.request(to: source) { admin throws(ClientError) in
-                try await admin.listReassignments()
-            }
+            if snapshot.quorum.error == nil { await addReassignments(to: &snapshot, from: source) }
+        }
+        guard identifiesNodes else {
+            return Observation(snapshot: snapshot, caughtUpVoters: caughtUp, implementations: [:])
         }
         var implementations = await controllerImplementations(snapshot)
         for node in reachable {
@@ -70,9 +74,20 @@ struct MigrationObserver: Sendable {
             implementations[node.id] = Self.implementation(result, hint: "")
         }
         return Observation(
-            safety: StopSafety(
-                snapshot: snapshot, caughtUpVoters: caughtUp, reassignments: reassignments),
-            implementations: implementations)
+            snapshot: snapshot, caughtUpVoters: caughtUp, implementations: implementations)
+    }
+
+    private func addReassignments(to snapshot: inout ClusterSnapshot, from source: ServerAddress)
+        async
+    {
+        let result = await probe.request(to: source) { admin throws(ClientError) in
+            try await admin.listReassignments()
+        }
+        switch result {
+        case .success(let moves):
+            for move in moves { snapshot.addingReplicas[move.partition] = Set(move.adding) }
+        case .failure(let error): snapshot.topicsFailure = error
+        }
     }
 
     private static func snapshot(_ outcome: ClusterProbe.Outcome) throws(Failure) -> ClusterSnapshot

@@ -4,7 +4,8 @@ internal import Model
 internal import TextFormats
 internal import ToolKit
 
-/// The result of `martlet migrate status`: each node's implementation, and whether the node can be stopped.
+/// The result of `martlet safe-to-stop` and `martlet migrate status`: whether each node can be stopped, and each
+/// node's implementation.
 struct MigrationStatus: Sendable {
     /// Whether nodes can be stopped. The raw value is the tool's exit code.
     enum Verdict: Int32, Sendable {
@@ -37,15 +38,20 @@ struct MigrationStatus: Sendable {
     /// False if the quorum could not be described, in which case `nodes` lacks the dedicated controllers.
     let listsAllNodes: Bool
 
-    /// - Parameter acceptsDowntime: if true, the status omits the obstacles that waiting does not remove.
+    /// - Parameters:
+    ///   - acceptsDowntime: If true, the status omits the obstacles that waiting does not remove.
+    ///   - lostNodes: The nodes that will not return.
     init(
-        _ safety: StopSafety, implementations: [BrokerID: NodeImplementation], acceptsDowntime: Bool
+        _ observation: MigrationObserver.Observation, acceptsDowntime: Bool = false,
+        lostNodes: Set<BrokerID> = []
     ) {
-        var quorum: QuorumDescription?
-        if case .success(let described) = safety.snapshot.quorum { quorum = described }
-        let brokers = Set(safety.snapshot.cluster.nodes.map(\.id))
+        let (snapshot, implementations) = (observation.snapshot, observation.implementations)
+        let safety = StopSafety(
+            snapshot.observations, caughtUpVoters: observation.caughtUpVoters, lostNodes: lostNodes)
+        let quorum = snapshot.quorum.value
+        let brokers = Set(snapshot.cluster.nodes.map(\.id))
         let voters = Set(quorum?.voters.map(\.id) ?? [])
-        clusterID = safety.snapshot.cluster.clusterID
+        clusterID = snapshot.cluster.clusterID
         listsAllNodes = quorum != nil
         nodes = brokers.union(voters).sorted().map { id in
             Node(
@@ -96,22 +102,33 @@ struct MigrationStatus: Sendable {
         let migrated = nodes.count { $0.implementation == .martlet }
         let bound = nodes.contains { $0.implementation.name == "unknown" } ? "at least " : ""
         lines.append("Martlet runs on \(bound)\(migrated) of \(nodes.count) nodes.")
+        return lines + conclusion(for: id)
+    }
+
+    /// Returns the reasons not to stop the node `id`, or any node if `id` is nil, followed by the verdict.
+    func conclusion(for id: BrokerID?) -> [String] {
         let subject = id.map { "node \($0.rawValue)" }
-        let conclusion =
+        let sentence =
             switch verdict(for: id) {
             case .safe: "It is safe to stop \(subject ?? "any one node") now."
-            case .notNow: "It is not safe to stop \(subject ?? "some nodes") now."
+            case .notNow:
+                "It is not safe to stop \(subject ?? "some nodes") now. If a node will not return, name it with "
+                    + "--lost-node."
             case .never:
                 "Stopping \(subject ?? "some nodes") causes downtime. Add replicas or controllers, "
                     + "or pass --accept-downtime."
             }
-        return lines + reasons(for: id) + [conclusion]
+        return reasons(for: id) + [sentence]
     }
 
-    func json(for id: BrokerID?) -> JSONValue {
-        [
-            "clusterId": clusterID, "isSafeToStop": verdict(for: id) == .safe,
-            "nodes": nodes.map(Self.json),
+    func json(for id: BrokerID?, namesImplementations: Bool) -> JSONValue {
+        let described = nodes.map { node in
+            namesImplementations
+                ? Self.json(node).adding(["implementation": node.implementation.name])
+                : Self.json(node)
+        }
+        return [
+            "clusterId": clusterID, "isSafeToStop": verdict(for: id) == .safe, "nodes": described,
         ]
     }
 
@@ -122,7 +139,7 @@ struct MigrationStatus: Sendable {
         return [
             "id": node.id.rawValue, "roles": node.roles,
             "isActiveController": node.isActiveController,
-            "implementation": node.implementation.name, "isSafeToStop": node.obstacles.isEmpty,
+            "isSafeToStop": node.obstacles.isEmpty,
             "obstacles": obstacles,
         ]
     }

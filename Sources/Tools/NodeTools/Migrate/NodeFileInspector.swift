@@ -124,7 +124,7 @@ struct NodeFileInspector: Sendable {
             let old = try LegacyMessageDetector.partitions(in: directory, on: host.fileSystem)
             guard !old.isEmpty else { return [] }
             return [
-                MigrationChecks.oldMessageFormat(in: "\(directory): \(StopSafety.examples(old))")
+                MigrationChecks.oldMessageFormat(in: "\(directory): \(abbreviatedList(old))")
             ]
         } catch {
             return [
@@ -161,7 +161,7 @@ struct NodeFileInspector: Sendable {
                 .error, "journal",
                 "Kafka cannot start on \(directory) before its journal is replayed.",
                 evidence:
-                    "the newest records are only in the journal: \(StopSafety.examples(recovery.restoredLogs))",
+                    "the newest records are only in the journal: \(abbreviatedList(recovery.restoredLogs))",
                 remedy: .replayJournal(of: path))
         } catch {
             return HealthFinding(

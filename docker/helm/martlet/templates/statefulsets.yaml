@@ -72,6 +72,10 @@ metadata:
     {{- include "martlet.labels" $ | nindent 4 }}
 spec:
   maxUnavailable: {{ $.Values.podDisruptionBudget.maxUnavailable }}
+  {{- if semverCompare ">=1.27.0-0" $.Capabilities.KubeVersion.Version }}
+  # A pod that never becomes ready must not block the drain of its node.
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  {{- end }}
   selector:
     matchLabels:
       {{- include "martlet.selectorLabels" $ | nindent 6 }}

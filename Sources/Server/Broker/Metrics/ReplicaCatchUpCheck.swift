@@ -1,0 +1,54 @@
+internal import Configuration
+internal import Health
+internal import Metadata
+internal import Model
+internal import Ports
+internal import RequestDispatch
+internal import ServerCore
+internal import Synchronization
+
+/// The last condition of `/ready`: no other broker must wait for this broker's replicas before it can stop
+/// (decision 0505).
+///
+/// The check applies only until it has passed once. A broker that falls behind later still serves its clients, and all
+/// brokers can fall behind at the same time.
+final class ReplicaCatchUpCheck: Sendable {
+    private let node: Node
+    private let shard: LoopBound<Shard>
+    private let hasPassed = Atomic(false)
+
+    init(_ node: Node, readingMetadataOf shard: LoopBound<Shard>) {
+        (self.node, self.shard) = (node, shard)
+    }
+
+    /// Calls `done` with the reason why the broker is not ready yet, or with nil. Call this method on `loop`, and only
+    /// while the node serves clients.
+    func run(on loop: any EventLoop, _ done: @escaping (String?) -> Void) {
+        guard node.configuration.isBroker, !hasPassed.load(ordering: .relaxed) else {
+            return done(nil)
+        }
+        let bound = LoopBound(done, on: loop)
+        shard.post { [self] shard in
+            // The data loop only copies the metadata image, and the caller's loop examines the partitions.
+            let image = shard.context.image
+            bound.post { [self] done in done(problem(in: image)) }
+        }
+    }
+
+    private func problem(in image: MetadataImage) -> String? {
+        let id = node.configuration.nodeID
+        var cluster = ClusterObservations(clusterID: node.clusterID, now: .none)
+        cluster.observingNode = id
+        cluster.brokers = image.allBrokers.map {
+            BrokerObservation(id: $0.id, address: "", isFenced: $0.isFenced)
+        }
+        cluster.topics = ClusterObservations.topics(in: image, node.configuration.settings)
+        let count = StopSafety(cluster).partitions(awaiting: id).count
+        guard count > 0 else {
+            hasPassed.store(true, ordering: .relaxed)
+            return nil
+        }
+        // The probe needs no authentication, so the reason names no topic.
+        return "catching up with the leaders of \(counted(count, "partition"))"
+    }
+}

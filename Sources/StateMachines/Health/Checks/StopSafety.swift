@@ -1,0 +1,152 @@
+package import Model
+
+/// A reason why a node must not be stopped.
+package struct StopObstacle: Hashable, Sendable {
+    /// The identifier of the rule, for use in scripts.
+    package let check: String
+    package let reason: String
+    /// True if the obstacle follows from the cluster's layout, so that waiting does not remove it.
+    package var isPermanent = false
+}
+
+/// The rules that decide whether a node can be stopped without making the quorum or a partition unavailable
+/// (decision 0505). `martlet safe-to-stop`, `martlet migrate` and the readiness probe all use these rules.
+///
+/// The rules count only nodes that are known to be running. The ISR and the quorum still list a node for some seconds
+/// after it was killed, so membership alone is not enough.
+package struct StopSafety: Sendable {
+    private let cluster: ClusterObservations
+    private let caughtUpVoters: Set<BrokerID>
+    private let lostNodes: Set<BrokerID>
+    private let runningBrokers: Set<BrokerID>
+
+    /// - Parameters:
+    ///   - caughtUpVoters: The voters that have caught up with the quorum leader since the observation began.
+    ///   - lostNodes: The nodes that will not return, according to the operator. The rules do not wait for these nodes.
+    package init(
+        _ cluster: ClusterObservations, caughtUpVoters: Set<BrokerID> = [],
+        lostNodes: Set<BrokerID> = []
+    ) {
+        (self.cluster, self.lostNodes) = (cluster, lostNodes)
+        self.caughtUpVoters = caughtUpVoters.subtracting(lostNodes)
+        // A node does not probe the other brokers, so it relies on the controller.
+        let running = cluster.brokers.filter {
+            !$0.isFenced && ($0.reachability == .reachable || cluster.observingNode != nil)
+        }
+        runningBrokers = Set(running.map(\.id)).subtracting(lostNodes)
+    }
+
+    /// Returns the reasons not to stop `node`. The result is empty if stopping it is safe.
+    package func obstacles(toStopping node: BrokerID) -> [StopObstacle] {
+        quorumObstacles(node) + (cluster.broker(node) == nil ? [] : partitionObstacles(node))
+    }
+
+    /// Returns the partitions in which `broker` must rejoin the ISR before another broker is safe to stop.
+    ///
+    /// The result omits the replicas that cannot rejoin the ISR by catching up, because their partition has no leader
+    /// or their log directory has failed. It also omits the replicas that a reassignment is adding.
+    package func partitions(awaiting broker: BrokerID) -> [TopicPartition] {
+        cluster.partitions.filter { partition in
+            partition.leader != .none && partition.replicas.contains(broker)
+                && !partition.inSyncReplicas.contains(broker)
+                && !partition.offlineReplicas.contains(broker)
+                && !partition.addingReplicas.contains(broker)
+                && partition.inSyncReplicas.contains { lacksInSyncReplicas(partition, without: $0) }
+        }.map(\.name)
+    }
+
+    private func quorumObstacles(_ node: BrokerID) -> [StopObstacle] {
+        let voters: [BrokerID]
+        switch cluster.quorum {
+        case .described(let quorum): voters = quorum.voters.map(\.id)
+        case .noLeader: return [Self.unknown("the controller quorum", "it has no leader")]
+        case .unknown(let reason): return [Self.unknown("the controller quorum", reason)]
+        }
+        guard voters.contains(node), !lostNodes.contains(node) else { return [] }
+        let majority = voters.count / 2 + 1
+        let others = voters.filter { $0 != node && !lostNodes.contains($0) }
+        let behind = others.filter { !caughtUpVoters.contains($0) }
+        var obstacles: [StopObstacle] = []
+        if others.count < majority {
+            obstacles.append(
+                StopObstacle(
+                    check: "quorum-size",
+                    reason: "A quorum of \(voters.count) has no majority without this node.",
+                    isPermanent: true))
+        }
+        if others.count - behind.count < min(majority, others.count) {
+            obstacles.append(
+                StopObstacle(
+                    check: "quorum",
+                    reason: "The quorum would lose its majority. Voters that are down or behind: "
+                        + "\(brokerIDList(behind))."))
+        }
+        return obstacles
+    }
+
+    /// Returns the replicas that can serve the partition while `node` is stopped, whether or not they are in sync.
+    private func replicas(of partition: PartitionObservation, without node: BrokerID) -> [BrokerID] {
+        partition.replicas.filter { $0 != node && !lostNodes.contains($0) }
+    }
+
+    private func isInSync(_ replica: BrokerID, in partition: PartitionObservation) -> Bool {
+        runningBrokers.contains(replica) && partition.inSyncReplicas.contains(replica)
+    }
+
+    /// Returns true if more replicas must be running and in sync before `node` can stop. Two copies remain where the
+    /// replication factor allows it, even if `min.insync.replicas` is 1.
+    private func lacksInSyncReplicas(_ partition: PartitionObservation, without node: BrokerID)
+        -> Bool
+    {
+        let others = replicas(of: partition, without: node)
+        let needed = min(max(partition.requiredInSync, 2), others.count)
+        return others.count { isInSync($0, in: partition) } < needed
+    }
+
+    private func partitionObstacles(_ node: BrokerID) -> [StopObstacle] {
+        if let failure = cluster.topicsFailure { return [Self.unknown("the topics", failure)] }
+        guard !lostNodes.contains(node) else { return [] }
+        let hosted = cluster.partitions.filter { $0.replicas.contains(node) }
+        // A replica outside the ISR does not contribute to availability, so a failed node can always be rolled back.
+        let served = hosted.filter { $0.inSyncReplicas.contains(node) }
+        let known = served.filter { $0.minInSync != nil }
+        let tooFewReplicas = known.filter { replicas(of: $0, without: node).count < $0.requiredInSync }
+        let tooFewInSync = known.filter { lacksInSyncReplicas($0, without: node) }
+        let awaited = tooFewInSync.flatMap { partition in
+            replicas(of: partition, without: node).filter { !isInSync($0, in: partition) }
+        }
+        // A reassignment to a lost node never finishes.
+        let moving = hosted.filter {
+            !$0.addingReplicas.isEmpty && lostNodes.isDisjoint(with: $0.addingReplicas)
+        }
+        return [
+            Self.obstacle(
+                "replication-factor", "cannot accept acks=all writes without this node",
+                tooFewReplicas, isPermanent: true),
+            Self.obstacle(
+                "isr",
+                "would have too few running in-sync replicas until broker \(brokerIDList(Set(awaited))) is in sync",
+                tooFewInSync),
+            Self.obstacle(
+                "unknown", "cannot be judged without the DescribeConfigs permission",
+                served.filter { $0.minInSync == nil }),
+            Self.obstacle("reassignment", "must finish a reassignment first", moving),
+        ].compactMap(\.self)
+    }
+
+    private static func unknown(_ subject: String, _ reason: String) -> StopObstacle {
+        StopObstacle(
+            check: "unknown", reason: "The state of \(subject) could not be read: \(reason).")
+    }
+
+    private static func obstacle(
+        _ check: String, _ predicate: String, _ partitions: [PartitionObservation],
+        isPermanent: Bool = false
+    ) -> StopObstacle? {
+        guard !partitions.isEmpty else { return nil }
+        let names = abbreviatedList(partitions.map(\.name).sorted())
+        return StopObstacle(
+            check: check, reason: "\(counted(partitions.count, "partition")) \(predicate): \(names).",
+            isPermanent: isPermanent)
+    }
+}

@@ -1,0 +1,88 @@
+"""The signals that tell an operator or an orchestrator when the next node may stop."""
+
+import time
+import unittest
+import urllib.error
+import urllib.request
+
+from support.cluster import Cluster, run
+from support.connect.databases import eventually
+
+TIMEOUT = 120
+
+
+def readiness(node):
+    """Returns the status and the body of `/ready`."""
+    try:
+        response = urllib.request.urlopen(f"http://127.0.0.1:{node.cluster.http_port(node.number)}/ready", timeout=30)
+    except urllib.error.HTTPError as error:
+        response = error
+    with response:
+        return response.status, response.read().decode()
+
+
+class Restarts(unittest.TestCase):
+    def start(self, **settings):
+        self.cluster = Cluster(3, **settings)
+        self.addCleanup(self.cluster.stop)
+        return self.cluster.start(TIMEOUT).nodes
+
+    def tool(self, name, *arguments, **options):
+        return run(name, "--bootstrap-server", self.cluster.bootstrap, *arguments, timeout=2 * TIMEOUT, **options)
+
+    def safe_to_stop(self, *arguments):
+        return self.tool("safe-to-stop", *arguments, check=False)
+
+    def throttle_node_3(self, rate):
+        setting = f"follower.replication.throttled.rate={rate}"
+        self.tool("configs", "--alter", "--entity-type", "brokers", "--entity-name", "3", "--add-config", setting)
+
+    def test_a_restarted_broker_is_ready_and_the_others_are_safe_to_stop_only_after_it_has_caught_up(self):
+        nodes = self.start(replica_fetch_max_bytes=10_000)
+        self.cluster.create_topic("orders", follower_replication_throttled_replicas="*")
+        self.throttle_node_3(100)
+        nodes[3].terminate(TIMEOUT)
+        self.tool("console-producer", "--topic", "orders", input=("x" * 20_000 + "\n") * 50)
+        nodes[3].start()
+        nodes[3].wait_ready(TIMEOUT)
+        self.assertEqual(readiness(nodes[3]), (503, "catching up with the leaders of 1 partition\n"))
+        self.assertEqual(readiness(nodes[1]), (200, "ready\n"))
+        refused = self.safe_to_stop("--node", "1")
+        self.assertEqual(refused.returncode, 2)
+        self.assertIn("until broker 3 is in sync: orders-0", refused.stdout)
+
+        self.throttle_node_3(100_000_000)
+        eventually(lambda: readiness(nodes[3])[0] == 200, "status 200 from /ready")
+        self.assertRegex(self.tool("topics", "--describe", "--topic", "orders").stdout, r"Isr: \d,\d,\d")
+        accepted = self.safe_to_stop("--node", "1", "--wait", str(TIMEOUT))
+        self.assertEqual((accepted.returncode, accepted.stdout), (0, "It is safe to stop node 1 now.\n"))
+
+    def test_a_dead_node_does_not_block_the_restart_of_another_node(self):
+        nodes = self.start()
+        self.cluster.create_topic("orders")
+        nodes[3].kill()
+        self.assertEqual(self.safe_to_stop("--node", "2").returncode, 2)
+        lost = "--node", "2", "--lost-node", "3", "--wait", str(TIMEOUT)
+        self.assertEqual(self.safe_to_stop(*lost).returncode, 3)
+        self.assertEqual(self.safe_to_stop(*lost, "--accept-downtime").returncode, 0)
+        nodes[2].kill()
+        nodes[2].start()
+        nodes[2].wait_ready(TIMEOUT)
+        eventually(lambda: readiness(nodes[2])[0] == 200, "status 200 from /ready")
+
+
+class NewCluster(unittest.TestCase):
+    def test_the_nodes_wait_for_a_late_voter_beyond_the_registration_timeout(self):
+        with Cluster(3, initial_broker_registration_timeout_ms=5000) as cluster:
+            cluster.format()
+            *early, late = cluster.nodes.values()
+            for node in early:
+                node.start()
+            # A registration attempt without a controller fails after 5 s.
+            deadline = time.monotonic() + 12
+            while time.monotonic() < deadline:
+                self.assertEqual([node.is_ready() for node in early], [False, False])
+                time.sleep(0.2)
+            late.start()
+            for node in cluster.nodes.values():
+                node.wait_ready(TIMEOUT)
