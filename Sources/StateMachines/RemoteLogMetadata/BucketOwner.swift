@@ -31,6 +31,8 @@ public struct BucketOwner: Hashable, Sendable {
     public static let tokensConfigName = "remote.log.storage.owner.tokens"
     /// The broker setting that forbids all changes of the bucket.
     public static let readOnlyConfigName = "remote.log.storage.read.only"
+    /// The broker setting that lets a cluster take the prefix over by itself if the owner does not reject its claim.
+    public static let automaticTakeOverConfigName = "remote.log.storage.auto.take.over.enable"
     /// The maximum size of the owner object in bytes.
     public static let sizeMax = 256 << 10
     private static let renewalInterval = Duration.minutes(5)
@@ -47,6 +49,8 @@ public struct BucketOwner: Hashable, Sendable {
     public var metadataOffset = Offset.none
     /// The time at which the token was issued.
     public var renewalTime = Timestamp(0)
+    /// The random ID of a pending `OwnershipClaim`, or nil. A confirmed broker rejects a claim by removing the ID.
+    public var claim: String?
     /// The incarnation IDs of the registered brokers, as a confirmed broker has last seen them.
     private var incarnations: [String] = []
     /// The location at which each broker was last confirmed.
@@ -66,6 +70,7 @@ public struct BucketOwner: Hashable, Sendable {
             case "address": addresses.append(value)
             case "offset": metadataOffset = Offset(Int64(value) ?? -1)
             case "time": renewalTime = Timestamp(Int64(value) ?? 0)
+            case "claim": claim = value
             case "incarnation": incarnations.append(value)
             case "location":
                 let broker = value.prefix { $0 != ":" }
@@ -79,6 +84,7 @@ public struct BucketOwner: Hashable, Sendable {
         var lines = [clusterID] + addresses.map { "address=\($0)" }
         if let token { lines.append("token=\(token)") }
         lines += ["offset=\(metadataOffset.rawValue)", "time=\(renewalTime.rawValue)"]
+        if let claim { lines.append("claim=\(claim)") }
         lines += incarnations.map { "incarnation=\($0)" }
         lines += locations.sorted { $0.key < $1.key }.map { "location=\($0.rawValue):\($1)" }
         return lines.joined(separator: "\n") + "\n"
@@ -110,16 +116,29 @@ public struct BucketOwner: Hashable, Sendable {
     /// the broker runs at the location of a confirmed broker, or if a confirmed broker has seen its registration. After
     /// a take-over, the object has no locations, and every broker that has the new token is confirmed.
     public func confirms(_ broker: BrokerIdentity) -> Bool {
-        locations.isEmpty || locations.values.contains(broker.location)
-            || incarnations.contains(broker.incarnation)
+        locations.isEmpty || lists(broker)
     }
 
-    /// Records the location of a confirmed broker, and confirms the other brokers of its cluster.
+    /// Returns true if the object names the broker's location or incarnation. Such a broker may change its address.
+    public func lists(_ broker: BrokerIdentity) -> Bool {
+        locations.values.contains(broker.location) || incarnations.contains(broker.incarnation)
+    }
+
+    /// Returns the object with which a cluster takes the prefix over after its claim has succeeded. The object names no
+    /// broker of the former owner.
+    public func takenOver(byBrokersAt addresses: [String]) -> BucketOwner {
+        var next = self
+        (next.addresses, next.claim, next.incarnations, next.locations) = (addresses, nil, [], [:])
+        return next
+    }
+
+    /// Records the location of a confirmed broker, confirms the other brokers of its cluster, and rejects any claim.
     ///
     /// - Parameter registered: The incarnation ID of each registered broker.
     public mutating func confirm(
         _ registered: [BrokerID: String], by broker: BrokerID, at location: String
     ) {
+        claim = nil
         incarnations = registered.values.sorted()
         locations = locations.filter { registered[$0.key] != nil }
         locations[broker] = location

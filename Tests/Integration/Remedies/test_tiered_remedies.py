@@ -193,6 +193,13 @@ class OnOwnDisk(TieredCase):
 class TwoBrokers(TieredCase):
     brokers = 2
 
+    @classmethod
+    def make_cluster(cls):
+        cluster = super().make_cluster()
+        for node in cluster.nodes.values():
+            node.write_config(remote_log_storage_auto_take_over_enable="false")
+        return cluster
+
     def move_to_another_disk(self, *numbers):
         """Restarts the nodes on copies of their directories. To a node, a reboot has the same effect."""
         for number in numbers:

@@ -65,7 +65,66 @@ class BucketTestCase(TieredTestCase):
         eventually(lambda: len(objects_in(self.bucket, topic, "deleted")) == count, f"{count} deletion marks")
 
 
+class AutomaticTakeOver(BucketTestCase):
+    def owner(self):
+        return pathlib.Path(self.bucket, "martlet-cluster-id").read_text()
+
+    def start_copy(self):
+        """Starts a copy of the stopped node's directory on other addresses, and makes the copy the current cluster."""
+        self.cluster = self.new_cluster(port_base=PORT_BASE + 10)
+        copy = self.cluster.nodes[1]
+        shutil.copytree(self.data, copy.properties["log.dirs"], dirs_exist_ok=True)
+        copy.write_config()
+        copy.start()
+        return copy
+
+    def test_deletions_resume_after_a_reboot_without_a_command(self):
+        self.cluster.create_tiered_topic("orders")
+        self.node.kill()
+        # To a node, a copy of its directory has the same effect as a reboot.
+        shutil.copytree(shutil.move(self.data, self.data + ".former"), self.data)
+        self.start()
+        self.cluster.delete_records("orders", 26)
+        self.assertNotIn("DATA LOSS", self.cluster.tool("status", check=False).stdout)
+        self.wait_for_marks("orders", 1)
+
+    def test_uploads_resume_after_a_move_to_other_machines_and_addresses(self):
+        self.cluster.create_tiered_topic("orders", 30)
+        self.node.kill()
+        self.start_copy().wait_ready(TIMEOUT)
+        self.cluster.fill("orders", range(30, 100))
+        self.cluster.wait_until_tiered("orders")
+
+    def test_a_broker_that_changes_only_its_address_needs_no_claim(self):
+        self.cluster.create_tiered_topic("orders", 30)
+        self.node.terminate(TIMEOUT)
+        self.node.write_config(
+            advertised_listeners=f"PLAINTEXT://localhost:{self.node.port}",
+            remote_log_storage_auto_take_over_enable="false",
+        )
+        self.start()
+        eventually(lambda: "address=localhost:" in self.owner(), "the new address")
+
+    def test_a_running_original_fences_a_copy_that_has_claimed_the_prefix(self):
+        original = self.cluster
+        original.create_tiered_topic("orders")
+        self.node.kill()
+        self.start_copy().wait_ready(TIMEOUT)
+        self.cluster.alter_topic("orders", "retention.bytes=1000")
+        eventually(lambda: "claim=" in self.owner(), "the claim")
+        token = self.token()
+        self.start()
+        eventually(lambda: self.token() != token and "claim=" not in self.owner(), "the rejection of the claim")
+        self.assertIn(f"address={original.bootstrap}", self.owner())
+        self.assertEqual(objects_in(self.bucket, "orders", "deleted"), [])
+
+
 class Ownership(BucketTestCase):
+    """The protection of an original that is down, which needs a cluster that does not take over by itself."""
+
+    def new_cluster(self, **settings):
+        return super().new_cluster(remote_log_storage_auto_take_over_enable="false", **settings)
+
     def test_a_copy_of_the_cluster_on_other_addresses_deletes_nothing(self):
         self.cluster.create_tiered_topic("orders")
         self.node.kill()

@@ -68,6 +68,34 @@ import Testing
         #expect(results == [false, false, true])
     }
 
+    @Test func `a confirmed broker rejects a claim, and a take-over removes the former brokers`() {
+        let former = BucketOwner.BrokerIdentity(incarnation: "i1", location: "former")
+        var claimed = owner
+        claimed.claim = "c"
+        #expect(BucketOwner(parsing: claimed.text) == claimed)
+        claimed.confirm([BrokerID(1): "i1"], by: BrokerID(1), at: "former")
+        #expect(claimed.claim == nil && claimed.lists(former))
+        let next = claimed.takenOver(byBrokersAt: ["c:1"])
+        #expect(!next.lists(former) && next.addresses == ["c:1"] && next.token == owner.token)
+    }
+
+    /// Returns the step after reading these claims, one per `interval`.
+    private func step(after claims: [String?], interval: Duration) -> OwnershipClaim.Step? {
+        var claim = OwnershipClaim()
+        return claims.enumerated().map { index, id in
+            claim.ownerObjectRead(claim: id, at: Instant.zero + interval * index)
+        }.last
+    }
+
+    @Test func `a claim succeeds only after ten reads and 15 seconds without a rejection`() {
+        let nine = [String?](repeating: "a", count: 9)
+        #expect(step(after: nine + ["a"], interval: .seconds(30)) == .takeOver)
+        #expect(step(after: nine, interval: .seconds(30)) == .wait)
+        #expect(step(after: nine + ["a"], interval: .seconds(1)) == .wait)
+        #expect(step(after: nine + [nil], interval: .seconds(30)) == .write)
+        #expect(step(after: nine + ["b"], interval: .seconds(30)) == .wait)
+    }
+
     @Test func `the newest tokens and the token in the store are never obsolete`() {
         let tokens = (1...32).map { "t\($0)" }
         #expect(owner.obsoleteTokens(among: tokens.dropLast()).isEmpty)

@@ -114,6 +114,11 @@ extension SettingTables {
                 "remote.log.reader.threads", 10, valid: .atLeast(1), update: .clusterWide,
                 "Number of threads that read from tiered storage."
             ),
+            .boolean(
+                "remote.log.storage.auto.take.over.enable", true, update: .clusterWide,
+                "Martlet only. Whether the cluster resumes its uploads and deletions by itself after all brokers "
+                    + "were rebooted or moved. If false, a copy of the cluster never takes over from a stopped "
+                    + "original."),
             .list(
                 "remote.log.storage.deleted.topics", "", update: .clusterWide,
                 "Martlet only. The IDs of the tiered topics that were deleted last. Set by the "

@@ -22,7 +22,7 @@ final class BucketOwnership: Sendable {
     private enum State {
         case unknown
         case owned(BucketOwner, isConfirmed: Bool)
-        case denied(BucketOwner.Denial, RemoteLogFailure)
+        case denied(BucketOwner, BucketOwner.Denial, RemoteLogFailure)
     }
 
     /// The maximum number of uploaded segments whose existence the broker checks if the store has no owner object.
@@ -49,17 +49,32 @@ final class BucketOwnership: Sendable {
     /// The reason why this broker does not belong to the owner, or nil if no check has denied the ownership.
     var denial: (reason: BucketOwner.Denial, failure: RemoteLogFailure)? {
         state.withLock {
-            guard case .denied(let reason, let failure) = $0 else { return nil }
+            guard case .denied(_, let reason, let failure) = $0 else { return nil }
             return (reason, failure)
         }
     }
 
-    /// The failure to report if this broker belongs to the owner but may be part of a copy of the cluster. Otherwise
-    /// nil.
-    var unconfirmedFailure: RemoteLogFailure? {
-        guard state.withLock({ if case .owned(_, false) = $0 { true } else { false } }) else {
-            return nil
+    /// Returns the owner object if this broker may claim the prefix. That is the case if the broker has the owner's
+    /// cluster ID and token, but is not confirmed or has another address.
+    func claimableOwner(in context: ShardContext) -> BucketOwner? {
+        guard context.takesOverAutomatically else { return nil }
+        let owner: BucketOwner? = state.withLock {
+            switch $0 {
+            case .owned(let owner, isConfirmed: false), .denied(let owner, _, _): owner
+            case .unknown, .owned: nil
+            }
         }
+        let denial = owner?.denial(
+            clusterID: context.node.clusterID, address: nil, tokens: context.ownerTokens)
+        return denial == nil ? owner : nil
+    }
+
+    /// Returns the failure to report if this broker belongs to the owner, may be part of a copy of the cluster, and
+    /// needs a confirmation by the operator. Otherwise returns nil.
+    func unconfirmedFailure(in context: ShardContext) -> RemoteLogFailure? {
+        guard !context.takesOverAutomatically,
+            state.withLock({ if case .owned(_, false) = $0 { true } else { false } })
+        else { return nil }
         return RemoteLogFailure(
             .unconfirmedOwner,
             "All brokers have started on other disks or after a reboot, exactly as a copy of this cluster would. "
@@ -175,15 +190,15 @@ final class BucketOwnership: Sendable {
     }
 
     private func compare(_ owner: BucketOwner, in context: ShardContext) -> RemoteLogFailure? {
+        // A shard receives no image that precedes the registration of this process.
+        let identity = BucketOwner.BrokerIdentity(
+            incarnation: context.image.broker(context.nodeID)?.incarnationID.description ?? "",
+            location: location)
+        let address = owner.lists(identity) ? nil : context.address(of: context.nodeID)
         guard
             let denial = owner.denial(
-                clusterID: context.node.clusterID, address: context.address(of: context.nodeID),
-                tokens: context.ownerTokens)
+                clusterID: context.node.clusterID, address: address, tokens: context.ownerTokens)
         else {
-            // A shard receives no image that precedes the registration of this process.
-            let identity = BucketOwner.BrokerIdentity(
-                incarnation: context.image.broker(context.nodeID)?.incarnationID.description ?? "",
-                location: location)
             state.withLock { $0 = .owned(owner, isConfirmed: owner.confirms(identity)) }
             return nil
         }
@@ -197,17 +212,28 @@ final class BucketOwnership: Sendable {
                 "The owner of \(store.url) has newer cluster metadata. This cluster is a copy, or has returned "
                     + "to old metadata"
             }
+        let tokens = context.ownerTokens
+        let isClaimable =
+            context.takesOverAutomatically
+            && owner.denial(clusterID: context.node.clusterID, address: nil, tokens: tokens) == nil
+        let outlook =
+            isClaimable
+            ? " The cluster takes the prefix over by itself, unless the owner is running." : ""
         var failure = RemoteLogFailure(
             .foreignBucket,
-            "\(finding), so this broker neither uploads nor deletes segments.")
+            "\(finding), so this broker neither uploads nor deletes segments.\(outlook)")
         failure.time = context.loop.wallTime
-        state.withLock { $0 = .denied(denial, failure) }
+        state.withLock { $0 = .denied(owner, denial, failure) }
         return failure
     }
 }
 
 extension ShardContext {
     var isBucketReadOnly: Bool { brokerSettings.flag(BucketOwner.readOnlyConfigName) }
+
+    fileprivate var takesOverAutomatically: Bool {
+        brokerSettings.flag(BucketOwner.automaticTakeOverConfigName)
+    }
 
     /// The owner tokens in the cluster metadata, with the newest token last.
     /// Unlike `brokerSettings`, this property ignores `server.properties`.

@@ -13,9 +13,9 @@ internal import Telemetry
 /// One run adds a token to the cluster metadata, and the next run writes that token to the owner object. The other
 /// brokers have received the token by then.
 ///
-/// Only a confirmed broker, which is known not to be part of a copy of the cluster, writes the owner object. A copy
-/// therefore never fences the original cluster. A confirmed broker also confirms the other brokers of its cluster
-/// (decision 0411).
+/// Only a confirmed broker, which is known not to be part of a copy of the cluster, renews the token. Any other broker
+/// can only claim the prefix, so a copy never fences a running original. A confirmed broker rejects such claims, and
+/// confirms the other brokers of its own cluster (decision 0411).
 final class OwnerTokenRenewer {
     /// A token that a run has added to the cluster metadata.
     private struct IssuedToken {
@@ -38,6 +38,7 @@ final class OwnerTokenRenewer {
     private var renewal: IssuedToken?
     /// The number of consecutive runs that have found a renewal to be due.
     private var dueCount = 0
+    private var claim = OwnershipClaim()
     private var isRunning = false
 
     init(service: RemoteLogService, context: ShardContext) {
@@ -63,10 +64,18 @@ final class OwnerTokenRenewer {
         // A cluster without segments claims the prefix only with its first upload.
         ownership.confirm(mayClaim: !service.metadata.partitions.isEmpty, in: context) {
             [self] failure in
+            // The ownership's state is outdated if the owner object could not be read.
+            if renewsToken, failure == nil || failure?.cause == .foreignBucket,
+                let owner = ownership.claimableOwner(in: context)
+            {
+                return advanceClaim(to: owner)
+            }
             guard failure == nil, let owner = ownership.owner else {
                 return finish(failure?.cause == .store(.noSuchKey) ? nil : failure)
             }
-            guard ownership.isConfirmed else { return finish(ownership.unconfirmedFailure) }
+            guard ownership.isConfirmed else {
+                return finish(ownership.unconfirmedFailure(in: context))
+            }
             let next = ownership.confirmingBrokers(in: owner, context)
             // A broker that has lost its lease may have outdated registrations.
             if next != owner, context.node.lease.isRenewing(at: context.loop.clock) {
@@ -77,6 +86,24 @@ final class OwnerTokenRenewer {
                 finish(nil)
             }
         }
+    }
+
+    private func advanceClaim(to owner: BucketOwner) {
+        // A broker that has lost its lease may have outdated registrations.
+        guard context.node.lease.isRenewing(at: context.loop.clock) else { return finish(nil) }
+        let ownership = service.ownership
+        var next = owner
+        switch claim.ownerObjectRead(claim: owner.claim, at: context.loop.now) {
+        case .wait: return finish(nil)
+        case .write:
+            next.claim = UUID.random { context.node.world.entropy.next() }.description
+        case .takeOver:
+            next = ownership.confirmingBrokers(
+                in: owner.takenOver(byBrokersAt: context.brokerAddresses), context)
+            context.node.log.info(
+                "remotePrefixTakenOver", ["cause": "no running cluster has rejected the claim"])
+        }
+        ownership.replace(with: next, in: context, finish)
     }
 
     private func renewToken(of owner: BucketOwner) {

@@ -318,7 +318,8 @@ extension TieredPartition {
         status.copyFailure = metadataLoss ?? loading.failure ?? uploadFailure
         status.readFailure =
             readFailure?.damage == nil ? recordedDamage(in: remote) ?? readFailure : readFailure
-        var unconfirmed = context.isBucketReadOnly ? nil : service.ownership.unconfirmedFailure
+        var unconfirmed =
+            context.isBucketReadOnly ? nil : service.ownership.unconfirmedFailure(in: context)
         unconfirmed?.time = context.loop.wallTime
         status.deleteFailure = deleting.failure ?? recordingLogStart.failure ?? unconfirmed
         if partition.isWaitingToLead {
