@@ -7,6 +7,7 @@ import urllib.request
 
 from support.cluster import Cluster, run
 from support.connect.databases import eventually
+from support.security.logins import NODE, LoginCluster
 
 TIMEOUT = 120
 
@@ -86,3 +87,35 @@ class NewCluster(unittest.TestCase):
             late.start()
             for node in cluster.nodes.values():
                 node.wait_ready(TIMEOUT)
+
+
+class PasswordRotation(unittest.TestCase):
+    def test_every_partition_accepts_writes_after_each_step_of_the_documented_rotation(self):
+        with LoginCluster(3, mechanism="SCRAM-SHA-256") as cluster:
+            cluster.start(TIMEOUT)
+            cluster.tool("topics", "--create", "--topic", "orders", "--replica-assignment", "1:2:3,2:3:1,3:1:2")
+
+            def change_user(name, *change):
+                cluster.tool("configs", "--alter", "--entity-type", "users", "--entity-name", name, *change)
+
+            def elect_preferred_leaders_and_write():
+                cluster.tool("safe-to-stop", "--wait", str(TIMEOUT), timeout=2 * TIMEOUT)
+                # The followers must open new connections to the new leaders.
+                cluster.tool("leader-election", "--election-type", "preferred", "--all-topic-partitions")
+                keyed = "--topic", "orders", "--reader-property", "parse.key=true"
+                cluster.tool("console-producer", *keyed, input="".join(f"{key}\tx\n" for key in range(30)))
+                self.assertEqual(cluster.tool("topics", "--describe", "--under-replicated-partitions").stdout, "")
+
+            change_user("node-b", "--add-config", "SCRAM-SHA-256=[password=new-secret]")
+            former, new = 'username="{}" password="{}"'.format(*NODE), 'username="node-b" password="new-secret"'
+            for node in cluster.nodes.values():
+                node.terminate(TIMEOUT)
+                logins = {key: value for key, value in node.properties.items() if key.endswith("jaas.config")}
+                node.write_config(**{key: value.replace(former, new) for key, value in logins.items()})
+                node.start()
+                node.wait_ready(TIMEOUT)
+                elect_preferred_leaders_and_write()
+            change_user(NODE[0], "--delete-config", "SCRAM-SHA-256")
+            cluster.nodes[1].terminate(TIMEOUT)
+            cluster.nodes[1].start()
+            elect_preferred_leaders_and_write()
