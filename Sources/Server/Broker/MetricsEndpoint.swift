@@ -95,7 +95,8 @@ extension MetricsServer {
         do {
             return try MetricsServer(
                 address, of: node,
-                source: .of(node, storage, metrics, collectors.catchUp), startHTTPServer: startHTTPServer)
+                source: .of(node, storage, metrics, collectors.catchUp),
+                startHTTPServer: startHTTPServer)
         } catch {
             throw StartError(
                 "The node cannot listen on \(address): \(error). Change metrics.listener.")

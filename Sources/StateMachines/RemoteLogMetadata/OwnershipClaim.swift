@@ -32,7 +32,7 @@ public struct OwnershipClaim: Sendable {
             pending = nil
             return .write
         }
-        var claim = pending.flatMap { $0.id == id ? $0 : nil } ?? (id, now, 0)
+        var claim = pending.flatMap { $0.id == id ? $0 : nil } ?? (id: id, since: now, reads: 0)
         claim.reads += 1
         pending = claim
         return claim.reads >= Self.readsMin && now - claim.since >= Self.ageMin ? .takeOver : .wait

@@ -386,7 +386,7 @@ extension ClusterObservations {
     {
         // A timestamp before 1970 cannot be encoded.
         let (start, end) = (Timestamp(0), Timestamp(0) + .hours(lifetimeHours))
-        self[node: 1].now = end - .hours(hours)
+        self[node: 1].now = start + .hours(lifetimeHours - hours)
         self[node: 1].certificates = [.init(listener: "SSL", expiresAt: end, validFrom: start)]
     }
 

@@ -43,7 +43,8 @@ struct StopSafetyTests {
         #expect(obstacles { $0.setVoters(lastFetches: [1, 1]) } == ["quorum-size!"])
     }
 
-    @Test func `a broker that does not respond does not count as in sync, even if the ISR lists it`() {
+    @Test
+    func `a broker that does not respond does not count as in sync, even if the ISR lists it`() {
         for reachability in [Reachability.down(reason: ""), .unresponsive(reason: ""), .notProbed] {
             #expect(obstacles { $0.brokers[2].reachability = reachability } == ["isr"])
         }
@@ -78,7 +79,8 @@ struct StopSafetyTests {
         #expect(elsewhere == [])
     }
 
-    @Test func `a node is not safe to stop if the quorum, the topics or their configs are unknown`() {
+    @Test func `a node is not safe to stop if the quorum, the topics or their configs are unknown`()
+    {
         #expect(obstacles { $0.quorum = .unknown(reason: "") } == ["unknown"])
         #expect(obstacles { $0.quorum = .noLeader } == ["unknown"])
         #expect(obstacles { $0.topicsFailure = "" } == ["unknown"])

@@ -347,7 +347,8 @@ struct StatusReportTests {
             report { $0.topics = [DoctorTests.topic(leader: .none, isr: [])] }.health.verdict
                 .exitCode == 3)
         #expect(
-            report { $0.quorum = .failure(ProbeRoundTests.noController) }.health.verdict.exitCode == 3)
+            report { $0.quorum = .failure(ProbeRoundTests.noController) }.health.verdict.exitCode
+                == 3)
     }
 
     @Test

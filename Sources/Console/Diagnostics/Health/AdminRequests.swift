@@ -66,3 +66,16 @@ extension Admin {
         }
     }
 }
+
+extension ClientConfiguration {
+    /// Returns the configuration of a client that connects only to `address`, and that does not retry. Only the timeout
+    /// of an operation ends its wait, because a shorter limit for the connection setup would fail on a slow link.
+    func direct(to address: ServerAddress) -> ClientConfiguration {
+        var direct = self
+        (direct.bootstrapServers, direct.isDirect) = ([address], true)
+        let limit = operationTimeout * 2
+        (direct.connectTimeout, direct.apiVersionsTimeout) = (limit, limit)
+        (direct.requestTimeout, direct.slowResponseThreshold) = (limit, limit)
+        return direct
+    }
+}

@@ -65,9 +65,8 @@ package struct ClusterInspector: Sendable {
         to address: ServerAddress, within timeout: Duration? = nil,
         _ operation: @Sendable (Admin) async throws(ClientError) -> Output
     ) async -> Result<Output, ClientError> {
-        var direct = client
-        (direct.bootstrapServers, direct.isDirect) = ([address], true)
-        return await Result { [direct] () async throws(ClientError) in
+        let direct = client.direct(to: address)
+        return await Result { () async throws(ClientError) in
             try await withTemporaryAdmin(direct, runtime, timeout: timeout) {
                 admin throws(ClientError) in
                 // The connection setup can take longer than the timeout of a single request.

@@ -1,5 +1,5 @@
 package import ClientRuntime
-package import Model
+internal import Model
 internal import Platform
 
 /// A health check of a cluster that finishes within seconds if any server responds quickly.
@@ -176,13 +176,7 @@ package actor ClusterProbe {
 
     private func connection(to address: ServerAddress) -> Admin {
         if let admin = connections[address] { return admin }
-        var direct = configuration
-        direct.bootstrapServers = [address]
-        direct.isDirect = true
-        // Only the timeout of the operation or of the round ends the wait for a response.
-        let limit = configuration.operationTimeout * 2
-        (direct.connectTimeout, direct.apiVersionsTimeout) = (limit, limit)
-        (direct.requestTimeout, direct.slowResponseThreshold) = (limit, limit)
+        var direct = configuration.direct(to: address)
         direct.retryBackoff = .milliseconds(10)
         let admin = Admin(direct, runtime: runtime)
         connections[address] = admin
@@ -194,7 +188,9 @@ package actor ClusterProbe {
     }
 
     /// Queries the `seeds` servers, and every broker that their responses list, until the probe round is complete.
-    private func queryServers(_ seeds: [ServerAddress], extending previous: ProbeRound, isRetry: Bool)
+    private func queryServers(
+        _ seeds: [ServerAddress], extending previous: ProbeRound, isRetry: Bool
+    )
         async -> ProbeRound
     {
         let start = SystemClock.monotonic()

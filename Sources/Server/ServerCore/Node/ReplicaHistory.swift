@@ -89,7 +89,9 @@ public final class ReplicaHistory: Sendable {
     /// Returns true if this broker has shut down cleanly, and if the partition's current leader was elected cleanly in
     /// the epoch directly after `epoch`. A restart of that leader would have started another epoch, so the leader has
     /// every record that was committed in `epoch`.
-    public func wasHandedOver(_ key: PartitionKey, after epoch: LeaderEpoch, in current: LeaderEpoch)
+    public func wasHandedOver(
+        _ key: PartitionKey, after epoch: LeaderEpoch, in current: LeaderEpoch
+    )
         -> Bool
     {
         followsCleanShutdown.load(ordering: .relaxed) && !hadUncleanElection(key, after: epoch)

@@ -44,7 +44,8 @@ package struct HealthReport: Sendable {
     {
         guard hasTimeout else {
             return HealthFinding(
-                .error, .noBroker, "No broker is reachable.", evidence: evidence, remedies: [remedy])
+                .error, .noBroker, "No broker is reachable.", evidence: evidence, remedies: [remedy]
+            )
         }
         return HealthFinding(
             unverified: .noBroker,

@@ -85,7 +85,8 @@ package struct StopSafety: Sendable {
     }
 
     /// Returns the replicas that can serve the partition while `node` is stopped, whether or not they are in sync.
-    private func replicas(of partition: PartitionObservation, without node: BrokerID) -> [BrokerID] {
+    private func replicas(of partition: PartitionObservation, without node: BrokerID) -> [BrokerID]
+    {
         partition.replicas.filter { $0 != node && !lostNodes.contains($0) }
     }
 
@@ -110,7 +111,9 @@ package struct StopSafety: Sendable {
         // A replica outside the ISR does not contribute to availability, so a failed node can always be rolled back.
         let served = hosted.filter { $0.inSyncReplicas.contains(node) }
         let known = served.filter { $0.minInSync != nil }
-        let tooFewReplicas = known.filter { replicas(of: $0, without: node).count < $0.requiredInSync }
+        let tooFewReplicas = known.filter {
+            replicas(of: $0, without: node).count < $0.requiredInSync
+        }
         let tooFewInSync = known.filter { lacksInSyncReplicas($0, without: node) }
         let awaited = tooFewInSync.flatMap { partition in
             replicas(of: partition, without: node).filter { !isInSync($0, in: partition) }
@@ -146,7 +149,8 @@ package struct StopSafety: Sendable {
         guard !partitions.isEmpty else { return nil }
         let names = abbreviatedList(partitions.map(\.name).sorted())
         return StopObstacle(
-            check: check, reason: "\(counted(partitions.count, "partition")) \(predicate): \(names).",
+            check: check,
+            reason: "\(counted(partitions.count, "partition")) \(predicate): \(names).",
             isPermanent: isPermanent)
     }
 }

@@ -124,7 +124,7 @@ struct MigrationStatus: Sendable {
     func json(for id: BrokerID?, namesImplementations: Bool) -> JSONValue {
         let described = nodes.map { node in
             namesImplementations
-                ? Self.json(node).adding(["implementation": node.implementation.name])
+                ? Self.json(node).merging(["implementation": node.implementation.name])
                 : Self.json(node)
         }
         return [

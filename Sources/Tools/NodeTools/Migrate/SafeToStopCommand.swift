@@ -75,7 +75,8 @@ package enum SafeToStopCommand: Tool {
                 guard verdict == .notNow, !isLast else {
                     let json = status.json(for: node, namesImplementations: namesImplementations)
                     let text =
-                        namesImplementations ? status.lines(for: node) : status.conclusion(for: node)
+                        namesImplementations
+                        ? status.lines(for: node) : status.conclusion(for: node)
                     for line in arguments.isJSON ? [json.rendered] : text { host.output.line(line) }
                     await observer.probe.close()
                     return verdict.rawValue
