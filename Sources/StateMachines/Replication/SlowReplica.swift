@@ -23,7 +23,7 @@ public struct ReplicaLocation: Hashable, Comparable, Sendable {
 /// A location whose replicas acknowledge records much later than the other replicas of their partitions.
 public struct SlowReplica: Hashable, Sendable, CustomStringConvertible {
     public enum Cause: Hashable, Sendable {
-        /// The syncs of the log directory at `path` are slow.
+        /// The syncs of the log directory at `path` are slow. A lack of CPU time also prolongs the measured syncs.
         case disk(path: String)
         /// The follower has not reported slow syncs, so the time is spent between the two brokers.
         case link
@@ -35,15 +35,18 @@ public struct SlowReplica: Hashable, Sendable, CustomStringConvertible {
     public let latency: Duration
     /// The latency of the other replicas at the time of that measurement.
     public let reference: Duration
+    /// True if the location became slow just after another slow leader had transferred its leaderships and recovered.
+    /// The load of these leaderships is then the likely cause, so a further transfer would not help.
+    public let followsLeadership: Bool
 
     public var description: String {
         let broker = location.broker.rawValue
         let subject =
             switch cause {
-            case .disk(let path): "The disk of \(path) on broker \(broker)"
-            case .link: "The network link from the partition leader to broker \(broker)"
+            case .disk(let path): "Broker \(broker) is slow to write to \(path)"
+            case .link: "Broker \(broker) is slow to fetch from the partition leader"
             }
-        return "\(subject) is slow: it acknowledges records in \(latency.inMilliseconds) ms, "
+        return "\(subject): it acknowledges records in \(latency.inMilliseconds) ms, "
             + "and the other replicas in \(reference.inMilliseconds) ms."
     }
 }

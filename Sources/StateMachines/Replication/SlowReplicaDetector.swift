@@ -20,6 +20,9 @@ public import Model
 ///
 /// A disk that blocks writes also blocks the leader's event loop, so all followers seem to be as slow as the leader.
 /// The leader's own latency is therefore also compared with a *reference* latency that another broker has reported.
+///
+/// A partition with a heavy load makes each broker slow that leads it. The detector recognizes this case when a location
+/// becomes slow while a former slow leader has just recovered.
 public struct SlowReplicaDetector: Sendable {
     static let outlierFactor = 4
     /// How long a location must be an outlier before it is slow. A shorter delay, such as one long sync, is ignored.
@@ -69,6 +72,9 @@ public struct SlowReplicaDetector: Sendable {
         var holdTime = SlowReplicaDetector.holdTimeMin
         /// The time at which the location last stopped being slow.
         var recoveredAt: Instant?
+        /// The time at which the location's own broker last reported that it is a slow leader.
+        var confirmedAt: Instant?
+        var followsLeadership = false
         var cause = SlowReplica.Cause.link
         var latency = Duration.zero
         var reference = Duration.zero
@@ -160,6 +166,7 @@ public struct SlowReplicaDetector: Sendable {
         at location: ReplicaLocation, path: String, latency: Duration, reference: Duration,
         now: Instant
     ) {
+        defer { histories[location]?.confirmedAt = now }
         guard !isSlow(location) else { return }
         var history = histories[location] ?? History()
         (history.cause, history.latency, history.reference) = (
@@ -176,8 +183,13 @@ public struct SlowReplicaDetector: Sendable {
     public mutating func endInterval(now: Instant, isRegistered: (ReplicaLocation) -> Bool) {
         slowSyncs = (current: [], previous: slowSyncs.current)
         references = (current: [:], previous: references.current)
+        let hasRecoveredLeader = histories.values.contains { history in
+            history.score < Self.persistentScore
+                && history.confirmedAt.map { now - $0 <= Self.holdTimeMin } == true
+        }
         histories = histories.filter { isRegistered($0.key) }.compactMapValues { history in
             var history = history
+            if case .suspected = history.state { history.followsLeadership = hasRecoveredLeader }
             Self.evaluate(&history, now: now)
             guard case .healthy = history.state else { return history }
             let isRecent = history.recoveredAt.map { now - $0 < Self.relapseWindow } ?? false
@@ -232,7 +244,7 @@ public struct SlowReplicaDetector: Sendable {
         histories.filter { isSlow($0.key) }.sorted { $0.key < $1.key }.map {
             SlowReplica(
                 location: $0.key, cause: $0.value.cause, latency: $0.value.latency,
-                reference: $0.value.reference)
+                reference: $0.value.reference, followsLeadership: $0.value.followsLeadership)
         }
     }
 }

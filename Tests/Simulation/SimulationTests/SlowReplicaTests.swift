@@ -46,6 +46,24 @@ struct SlowReplicaTests {
         fixture.finish()
     }
 
+    @Test func `a partition that makes each of its leaders slow stops changing its leader`() {
+        let fixture = fixture(734)
+        var leaders: [BrokerID] = []
+        for _ in 0..<150 {
+            if let leader = state(fixture)?.leader, leader != leaders.last {
+                leaders.append(leader)
+                for node in fixture.cluster.nodes {
+                    node.disk.extraSyncLatency = node.id == leader ? Self.delay : .zero
+                }
+            }
+            fixture.cluster.time.advance(.seconds(1))
+        }
+        // The periodic election may return the leadership to the preferred leader once.
+        #expect((2...3).contains(leaders.count), "\(leaders)")
+        for node in fixture.cluster.nodes { node.disk.recover() }
+        fixture.finish(inSyncWithin: .seconds(60))
+    }
+
     @Test func `a follower with a slow link leaves the ISR, and returns when the ISR needs it`()
         throws
     {

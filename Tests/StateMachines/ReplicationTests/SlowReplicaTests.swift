@@ -185,6 +185,23 @@ struct SlowReplicaDetectorTests {
         #expect(fixture.detector.slowReplicas.map(\.cause) == [.disk(path: "/data")])
     }
 
+    @Test func `slowness follows the leadership only if the former slow leader has just recovered`() {
+        let cases: [(formerLatency: Int, delaySeconds: Int, follows: Bool)] = [
+            (3, 0, true), (500, 0, false), (3, 60, false),
+        ]
+        for (formerLatency, delaySeconds, follows) in cases {
+            var fixture = Fixture()
+            fixture.detector.slowDiskConfirmed(
+                at: Fixture.location(2), path: "/data", latency: .seconds(1), reference: .zero,
+                now: at(0))
+            fixture.run([3, formerLatency, 3, 3, 3], seconds: delaySeconds)
+            fixture.run([500, formerLatency, 3, 3, 3], seconds: 30)
+            let leader = fixture.detector.slowReplicas.first
+            #expect(leader?.location == Fixture.location(1))
+            #expect(leader?.followsLeadership == follows)
+        }
+    }
+
     @Test func `a former leader with a slow disk is slow at once, and until it restarts`() {
         var fixture = Fixture()
         fixture.detector.slowDiskConfirmed(

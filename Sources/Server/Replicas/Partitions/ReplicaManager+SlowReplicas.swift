@@ -113,13 +113,14 @@ extension ReplicaManager {
         context.node.slowReplicas.record { detector in
             detector.record(samples, isSynced: partition.settings.flushBeforeAck)
             guard let own = context.location(of: context.nodeID, in: state) else { return }
-            // The leader's own acknowledgements use no network link, so only its disk can make the leader slow.
+            // The leader's own acknowledgements use no network link, so they measure the leader's syncs.
             detector.slowSyncReported(at: own, path: partition.directory.path)
         }
     }
 
     /// Returns the partition's replicas that are in a slow location. A replica that a reassignment is waiting for does
-    /// not count, because the reassignment completes only when that replica is in the ISR.
+    /// not count, because the reassignment completes only when that replica is in the ISR. This broker does not count if
+    /// its leaderships have made it slow, because the next leader would become slow too.
     private func slowReplicas(of partition: Partition, among slow: [SlowReplica]) -> [BrokerID] {
         guard let state = context.image.partition(partition.key) else { return [] }
         let isShrinking = state.removingReplicas.count > state.addingReplicas.count
@@ -128,7 +129,10 @@ extension ReplicaManager {
                 isShrinking
                 ? !state.removingReplicas.contains(replica) : state.addingReplicas.contains(replica)
             let location = context.location(of: replica, in: state)
-            return !isAwaited && slow.contains { $0.location == location }
+            guard !isAwaited, let found = slow.first(where: { $0.location == location }) else {
+                return false
+            }
+            return replica != context.nodeID || !found.followsLeadership
         }
     }
 }

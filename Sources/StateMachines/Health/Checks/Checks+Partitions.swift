@@ -104,18 +104,19 @@ extension ClusterObservations {
 
     // MARK: Replicas
 
-    /// Reports each slow disk or link once, although several leaders may have observed it.
+    /// Reports each slow directory or link once, although several leaders may have observed it. The finding does not
+    /// name the disk as the cause, because a broker that lacks CPU time measures slow syncs too.
     var slowReplicaFindings: [HealthFinding] {
         var subjects: Set<String> = []
         return observedNodes.flatMap { node in
             node.slowReplicas.compactMap { slow -> HealthFinding? in
                 let id = slow.broker.rawValue
                 let subject =
-                    slow.path.map { "The disk of \($0) on broker \(id)" }
-                    ?? "The network link to broker \(id)"
+                    slow.path.map { "Broker \(id) is slow to write to \($0)" }
+                    ?? "Broker \(id) is slow to fetch from the partition leaders"
                 guard subjects.insert(subject).inserted else { return nil }
                 return HealthFinding(
-                    .warning, .slowReplica, "\(subject) is slow.",
+                    .warning, .slowReplica, "\(subject).",
                     evidence:
                         "its replicas acknowledge the records of broker \(node.id.rawValue) in "
                         + "\(slow.latency.inMilliseconds) ms, and the other replicas in "

@@ -273,7 +273,8 @@ extension Remedy {
     )
 
     package static let checkSlowDisk = keepingData(
-        "check the disk's health and its I/O limits; replace the disk, or move its replicas")
+        "check whether the node lacks CPU time, and check the disk's health and its I/O limits; move the replicas "
+            + "only if the operating system also reports a high latency for the disk")
 
     package static let checkSlowLink = keepingData(
         "check the network path and the load of that broker; if the distance to the broker explains the latency, "
