@@ -45,7 +45,7 @@ package final class ConnectionManager {
         guard limiter.admit(toListener: listener.name) else { return .connectionLimit }
         if context.node.configuration.limitsConnections(to: listener), !limiter.admit(address) {
             limiter.release(fromListener: listener.name)
-            return .connectionLimit
+            return .addressLimit
         }
         return nil
     }

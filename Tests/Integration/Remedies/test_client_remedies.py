@@ -46,7 +46,8 @@ class Requests(RemedyCase):
         for _ in range(30):
             self.enterContext(connect())
         self.repeat(lambda: connect().close())
-        self.follow("raise max.connections", by=lambda: self.set_broker_config("max.connections.per.ip=100"))
+        found = self.follow("raise max.connections", by=lambda: self.set_broker_config("max.connections.per.ip=100"))
+        self.assertEqual(found["connections-rejected"]["severity"], "warning", "the other hosts can still connect")
 
     def set_quota(self, rate):
         self.tool("configs", "--alter", "--client", "raw", "--add-config", f"producer_byte_rate={rate}")

@@ -211,6 +211,9 @@ extension Situation {
 
     private static let clients: [Situation] = [
         Situation("connections are rejected briefly", "") { $0.fail(.connectionLimit, seconds: 9) },
+        Situation("one host has reached its connection limit", "warning connections-rejected") {
+            $0.fail(.addressLimit, seconds: 10)
+        },
         Situation("file descriptors are exhausted", "error connections-rejected") {
             $0.fail(.fileDescriptors, seconds: 10)
         },
@@ -260,7 +263,11 @@ extension Situation {
         Situation("a disk cannot be measured", "warning broker-unknown") {
             $0[node: 1].directories[0].bytes = nil
         },
-        Situation("a failed directory", "error failed-directory, warning under-replicated") {
+        Situation("a failed directory with the only replica", "error failed-directory, error leaderless") {
+            $0[node: 3].directories[0].state = .offline
+            ($0.partition.leader, $0.partition.inSyncReplicas) = (.none, [])
+        },
+        Situation("a failed directory", "warning failed-directory, warning under-replicated") {
             $0[node: 3].directories[0].state = .offline
             $0.setISR(1, 2)
             $0.partition.offlineReplicas = [BrokerID(3)]

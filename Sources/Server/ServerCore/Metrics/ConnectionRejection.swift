@@ -3,6 +3,7 @@ package import Health
 /// The reason for rejecting a connection, and the `reason` label of `martlet_connections_refused_total`.
 public enum ConnectionRejection: String, CaseIterable, Sendable {
     case connectionLimit = "connection_limit"
+    case addressLimit = "connection_limit_per_ip"
     case creationRate = "connection_creation_rate"
     case descriptors = "file_descriptors"
     case memoryLimit = "memory_limit"
@@ -11,7 +12,8 @@ public enum ConnectionRejection: String, CaseIterable, Sendable {
     /// A description of why the connection was rejected, for the log message.
     public var cause: String {
         switch self {
-        case .connectionLimit: "The connection exceeds max.connections or max.connections.per.ip."
+        case .connectionLimit: "The connection exceeds max.connections."
+        case .addressLimit: "The connection exceeds max.connections.per.ip."
         case .creationRate: "connection_creation_rate"
         case .descriptors: "Most file descriptors are in use."
         case .memoryLimit: "The node has as many connections as its memory limit allows."
@@ -23,6 +25,7 @@ public enum ConnectionRejection: String, CaseIterable, Sendable {
     package var failure: FailingService.Kind? {
         switch self {
         case .connectionLimit: .connectionLimit
+        case .addressLimit: .addressLimit
         case .descriptors: .fileDescriptors
         case .memoryLimit: .memoryLimit
         case .creationRate, .tlsHandshake: nil

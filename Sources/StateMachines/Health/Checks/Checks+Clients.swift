@@ -52,6 +52,13 @@ extension NodeObservations {
                     "A quota blocks a client of broker \(id.rawValue) for so long that its requests time out.",
                     evidence: evidence, remedies: failing.kind.remedies
                 ).about(broker: id)
+            case .addressLimit:
+                // The finding is only a warning, because the limit protects the other hosts as intended.
+                return HealthFinding(
+                    .warning, .connectionsRejected,
+                    "Node \(id.rawValue) keeps rejecting the connections of a host that has reached its limit.",
+                    evidence: evidence, remedies: failing.kind.remedies
+                ).about(broker: id)
             case .connectionLimit, .fileDescriptors, .memoryLimit:
                 return HealthFinding(
                     .error, .connectionsRejected,

@@ -8,7 +8,15 @@ extension ClusterObservations {
             else { return [HealthFinding]() }
             return node.diskFindings(
                 leading: partitions.filter { $0.leader == node.id }.map(\.name),
-                uploadedTopic: topicWithMostUploadedBytes(on: node.id))
+                uploadedTopic: topicWithMostUploadedBytes(on: node.id),
+                isRedundant: node.isBroker && acceptsWrites(inPartitionsOf: node.id))
+        }
+    }
+
+    /// Returns true if every known partition with a replica on this broker has a leader and enough in-sync replicas.
+    private func acceptsWrites(inPartitionsOf id: BrokerID) -> Bool {
+        partitions.filter { $0.replicas.contains(id) }.allSatisfy {
+            $0.leader != .none && $0.inSyncReplicas.count >= $0.requiredInSync
         }
     }
 
@@ -32,9 +40,10 @@ extension NodeObservations {
     /// - Parameters:
     ///   - leading: The partitions that the node leads.
     ///   - uploadedTopic: A topic whose local segments are also in tiered storage.
-    package func diskFindings(leading: [TopicPartition] = [], uploadedTopic: Identifier? = nil)
-        -> [HealthFinding]
-    {
+    ///   - isRedundant: True if the node's partitions work without a failed directory, which is then only a warning.
+    package func diskFindings(
+        leading: [TopicPartition] = [], uploadedTopic: Identifier? = nil, isRedundant: Bool = false
+    ) -> [HealthFinding] {
         // If any directory has space, the observations do not show which partitions are affected.
         let rejectsAllWrites = directories.allSatisfy { $0.state == .offline || $0.isExhausted }
         let release = uploadedTopic.map { [Remedy.releaseUploadedSegments(of: $0)] } ?? []
@@ -44,7 +53,7 @@ extension NodeObservations {
             guard directory.state != .offline else {
                 return [
                     HealthFinding(
-                        .error, .failedDirectory,
+                        isRedundant ? .warning : .error, .failedDirectory,
                         "A log directory of \(isBroker ? "broker" : "controller") \(id.rawValue) is offline.",
                         evidence: "\(directory.path): KAFKA_STORAGE_ERROR",
                         remedies: [.repairDirectory(of: id), .replaceDirectory]

@@ -312,7 +312,7 @@ extension Remedy {
 extension FailingService.Kind {
     package var remedies: [Remedy] {
         switch self {
-        case .connectionLimit: [.closeUnusedConnections, .raiseConnectionLimits]
+        case .connectionLimit, .addressLimit: [.closeUnusedConnections, .raiseConnectionLimits]
         case .fileDescriptors: [.closeUnusedConnections, .raiseDescriptorLimit]
         case .memoryLimit: [.closeUnusedConnections, .raiseMemoryLimit]
         case .coordinator: [.restoreInternalTopics, .repairCoordinatorWrites]

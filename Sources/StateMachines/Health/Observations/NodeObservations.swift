@@ -153,8 +153,10 @@ package struct FailingRequests: Hashable, Sendable {
 /// A failure that clients keep getting from a node, and that does not concern a particular partition.
 package struct FailingService: Hashable, Sendable {
     package enum Kind: String, CaseIterable, Sendable {
-        /// The node rejects connections because of `max.connections` or `max.connections.per.ip`.
+        /// The node rejects connections because of `max.connections`.
         case connectionLimit = "connection-limit"
+        /// The node rejects the connections of one host because of `max.connections.per.ip`.
+        case addressLimit = "address-limit"
         /// The node rejects connections because most of its file descriptors are in use.
         case fileDescriptors = "file-descriptors"
         /// The node rejects connections because of its memory limit.
