@@ -111,6 +111,17 @@ class Brokers(Replicated):
         found = self.follow("its firewall rules", by=open_firewall)
         self.assertIn("Broker 3 cannot connect to broker 2", found["peer-unreachable"]["what"])
 
+    @ends("single-rack")
+    def test_a_rebalance_spreads_a_partition_that_is_older_than_the_racks(self):
+        self.keeps_cluster = False
+        self.create("confined", "1:2")
+        self.write("confined")
+        for number, rack in (1, "a"), (2, "a"), (3, "b"):
+            self.restart(number, broker_rack=rack)
+        poll(lambda: self.tool("status", check=False).returncode == 0, "full ISRs")
+        self.assertIn("confined-0", self.follow("spread the replicas over the racks")["single-rack"]["evidence"])
+        self.assert_records("confined")
+
     @ends("replication-factor", "min-insync-replicas", "unclean-election")
     def test_the_commands_for_risky_topic_settings_end_their_findings(self):
         self.tool("topics", "--delete", "--if-exists", "--topic", "strict|busy")

@@ -313,6 +313,16 @@ extension Situation {
     ]
 
     private static let settings: [Situation] = [
+        Situation("all replicas are in one of two racks", "note single-rack") {
+            $0.addBroker(4)
+            for index in 0...3 { $0.brokers[index].rack = index < 3 ? "a" : "b" }
+        },
+        Situation("the replicas are in two racks", "") {
+            for index in 0...2 { $0.brokers[index].rack = index < 2 ? "a" : "b" }
+        },
+        Situation("the cluster has only one rack", "") {
+            for index in 0...2 { $0.brokers[index].rack = "a" }
+        },
         Situation("topics cannot be created", "error replication-factor") {
             $0[node: 1].replicaSettings = ["default.replication.factor": 4]
             $0.brokers[0].replicaSettings =

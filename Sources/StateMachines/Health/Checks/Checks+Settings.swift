@@ -3,7 +3,32 @@ internal import Model
 /// The checks of the settings that determine the number of replicas. A risk that the operator has accepted through
 /// these settings is reported only as a note.
 extension ClusterObservations {
-    var settingFindings: [HealthFinding] { excessiveSettingFindings + topicSettingFindings }
+    var settingFindings: [HealthFinding] {
+        excessiveSettingFindings + topicSettingFindings + rackFindings
+    }
+
+    /// Reports the replicated partitions whose replicas are all in one rack, although the cluster has other racks.
+    private var rackFindings: [HealthFinding] {
+        let racks = Dictionary(brokers.compactMap { broker in broker.rack.map { (broker.id, $0) } }) {
+            $1
+        }
+        guard Set(racks.values).count > 1 else { return [] }
+        let names = partitions.filter { partition in
+            guard partition.replicas.count > 1, let rack = racks[partition.replicas[0]] else {
+                return false
+            }
+            return partition.replicas.allSatisfy { racks[$0] == rack }
+        }.map(\.name)
+        guard !names.isEmpty else { return [] }
+        return [
+            HealthFinding(
+                .note, .singleRack,
+                "\(counted(names.count, "partition", "has", "have")) all replicas in one rack: the failure of that "
+                    + "rack causes an outage or loses data.",
+                evidence: abbreviatedList(names), remedies: [.spreadOverRacks]
+            ).about(partitions: names)
+        ]
+    }
 
     /// Reports broker configs that require more replicas than there are brokers. Fenced brokers count, because a
     /// temporary outage does not justify a lower replication factor.

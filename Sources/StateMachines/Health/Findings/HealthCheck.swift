@@ -38,6 +38,7 @@ package enum HealthCheck: String, CaseIterable, Sendable {
     case underReplicated = "under-replicated"
     case belowMinISR = "below-min-isr"
     case replicationFactor = "replication-factor"
+    case singleRack = "single-rack"
     case minInSyncReplicas = "min-insync-replicas"
     case uncleanElection = "unclean-election"
 

@@ -65,6 +65,9 @@ extension Remedy {
         .keepingData("set \(name) to at most \(count), or run more brokers")
     }
 
+    static let spreadOverRacks = keepingData(
+        "spread the replicas over the racks", run: "martlet cluster rebalance")
+
     static func addReplicas(to topic: Identifier, factor: Int) -> Remedy {
         .keepingData(
             "add replicas to each of these topics",
