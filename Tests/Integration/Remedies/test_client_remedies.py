@@ -183,6 +183,24 @@ class Groups(RemedyCase):
         view = explain("group", "migrated")
         self.follow("subscribe to these topics", by=lambda: Member(self, "migrated", "former", "second"), view=view)
 
+    @ends("unassigned-partitions")
+    def test_restarting_the_member_makes_the_group_take_an_added_partition(self):
+        self.create("widened", "1")
+        settings = {**self.client, "group.id": "narrow", "auto.offset.reset": "earliest"}
+        consumer = Consumer(settings)
+        consumer.subscribe(["widened"])
+        poll(lambda: (consumer.poll(0.1), consumer.assignment())[1], "the assignment")
+        self.tool("topics", "--alter", "--topic", "widened", "--partitions", "2")
+        keyed = "".join(f"{key}\tx\n" for key in range(20))
+        self.tool("console-producer", "--topic", "widened", "--reader-property", "parse.key=true", input=keyed)
+
+        def restart():
+            consumer.close()
+            Member(self, "narrow", "widened", "restarted")
+
+        found = self.follow("take the new partitions", by=restart, view=explain("group", "narrow"))
+        self.assertRegex(found["unassigned-partitions"]["evidence"], r"widened-1 has \d+ unread records")
+
     @ends("offset-out-of-range")
     def test_a_running_group_continues_after_the_records_that_were_deleted(self):
         self.fill("expired")

@@ -175,6 +175,7 @@ public struct Explainer: Sendable {
         }
         group.isSelfAssigned = await collector.isSelfAssigned(group, id: id)
         let partitions = group.partitions
+        let assignedTopics = Set(group.members.flatMap(\.partitions).map(\.topic))
         var topics: [TopicDescription] = []
         for (name, result) in try await admin.describeTopics(Set(partitions.map(\.topic)).sorted())
         {
@@ -182,7 +183,12 @@ public struct Explainer: Sendable {
                 var topic = await collector.fetchOrRecordMissing(
                     "The partitions of \(name)", { try result.get() })
             else { continue }
-            topic.partitions.removeAll { !partitions.contains(TopicPartition(name, $0.partition)) }
+            // A topic that the members consume may have new partitions that the group has not taken yet.
+            if !assignedTopics.contains(name) {
+                topic.partitions.removeAll {
+                    !partitions.contains(TopicPartition(name, $0.partition))
+                }
+            }
             topics.append(topic)
         }
         let evidence = try await collector.collectEvidence(

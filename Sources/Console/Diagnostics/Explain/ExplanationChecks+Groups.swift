@@ -36,7 +36,31 @@ extension ExplanationChecks {
         if group.isRebalancing { return [ongoingRebalanceFinding(of: group)] + history }
         return offsetOutOfRangeFindings(evidence, group, id: id)
             + offsetBeyondEndFindings(evidence, id: id)
-            + groupLagFindings(evidence, group, id: id) + history
+            + groupLagFindings(evidence, group, id: id) + unreadPartitionFindings(evidence, group)
+            + history
+    }
+
+    /// Reports the examined partitions that have records, but neither a member nor a committed offset. Such partitions
+    /// were usually added to the topic after the members last fetched its metadata.
+    private static func unreadPartitionFindings(
+        _ evidence: ExplanationEvidence, _ group: GroupSample
+    ) -> [HealthFinding] {
+        let known = group.partitions.union(evidence.first.group?.partitions ?? [])
+        let details = evidence.partitions.map(\.id).filter { !known.contains($0) }.compactMap {
+            partition -> String? in
+            guard let start = evidence.logStartOffsets[partition],
+                let end = evidence.last.highWatermarks[partition], end > start
+            else { return nil }
+            return "\(partition) has \(counted(end - start, "unread record"))"
+        }
+        guard !details.isEmpty else { return [] }
+        return [
+            HealthFinding(
+                .warning, progress: .unassignedPartitions,
+                "No member consumes \(counted(details.count, "partition")) of the group's topics. With "
+                    + "auto.offset.reset=latest, the group will skip the existing records.",
+                evidence: abbreviatedList(details), remedies: [.takeAddedPartitions])
+        ]
     }
 
     // MARK: Rebalances

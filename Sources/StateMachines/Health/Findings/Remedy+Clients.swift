@@ -138,6 +138,10 @@ extension Remedy {
     package static let addConsumers = keepingData(
         "check the group's consumers, and add consumers if they are busy")
 
+    package static let takeAddedPartitions = keepingData(
+        "restart the members with auto.offset.reset=earliest, so that they take the new partitions from their start; "
+            + "a running member takes them when it refreshes its metadata")
+
     package static let subscribeAgain = keepingData("subscribe to these topics again")
 
     package static let deleteOffsets = discarding(
