@@ -31,6 +31,9 @@ public protocol TLSContext: AnyObject, Sendable {
     /// The latest start of validity among the certificates that `expiresAt` covers, or nil without a certificate.
     var validFrom: Timestamp? { get }
 
+    /// The whole period of validity of the certificate that expires at `expiresAt`, or nil without a certificate.
+    var lifetime: Duration? { get }
+
     /// Warnings about TLS settings that are unsupported and therefore ignored.
     var warnings: [String] { get }
 

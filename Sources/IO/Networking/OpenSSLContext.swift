@@ -23,6 +23,7 @@ final class OpenSSLContext: TLSContext {
     var subject: String? { loaded.subject }
     var expiresAt: Timestamp? { loaded.expiresAt }
     var validFrom: Timestamp? { loaded.validFrom }
+    var lifetime: Duration? { loaded.lifetime }
 
     var warnings: [String] {
         let ignored = loaded.unknownCipherSuites
@@ -68,6 +69,8 @@ final class TLSConfigSnapshot: @unchecked Sendable {
     private(set) var expiresAt: Timestamp?
     /// The latest start of validity in the chain of the local certificate. Written only by `init`.
     private(set) var validFrom: Timestamp?
+    /// The whole period of validity of the certificate that expires first. Written only by `init`.
+    private(set) var lifetime: Duration?
 
     init(_ settings: TLSSettings) throws(TLSError) {
         let keys = try KeyStoreSource.read(settings.keyStore)
@@ -88,6 +91,7 @@ final class TLSConfigSnapshot: @unchecked Sendable {
         if validity.end >= 0 {
             validFrom = Timestamp(validity.start * 1_000)
             expiresAt = Timestamp(validity.end * 1_000)
+            lifetime = .seconds(max(validity.lifetime, 0))
         }
         if settings.verifiesOwnCertificate, unsafe ctls_verify_own_certificate(context) == 0 {
             if let expiresAt, expiresAt <= SystemClock.wall() {

@@ -21,8 +21,8 @@ public import Model
 /// A disk that blocks writes also blocks the leader's event loop, so all followers seem to be as slow as the leader.
 /// The leader's own latency is therefore also compared with a *reference* latency that another broker has reported.
 ///
-/// A partition with a heavy load makes each broker slow that leads it. The detector recognizes this case when a location
-/// becomes slow while a former slow leader has just recovered.
+/// A partition with a heavy load makes each broker slow that leads it. The detector recognizes this case when a
+/// location becomes slow while a former slow leader has just recovered.
 public struct SlowReplicaDetector: Sendable {
     static let outlierFactor = 4
     /// How long a location must be an outlier before it is slow. A shorter delay, such as one long sync, is ignored.

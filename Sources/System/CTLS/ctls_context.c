@@ -289,7 +289,10 @@ static int64_t seconds_of(const ASN1_TIME *time) {
 static void narrow_validity(ctls_validity *validity, const X509 *certificate) {
     int64_t start = seconds_of(X509_get0_notBefore(certificate)), end = seconds_of(X509_get0_notAfter(certificate));
     if (start > validity->start) validity->start = start;
-    if (end < validity->end) validity->end = end;
+    if (end < validity->end) {
+        validity->end = end;
+        validity->lifetime = end - start;
+    }
 }
 
 ctls_validity ctls_chain_validity(ctls_context *context) {

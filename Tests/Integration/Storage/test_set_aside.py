@@ -90,6 +90,7 @@ class Truncation(SetAsideCase):
             self.assertEqual(producer.flush(60), 0)
         stop(old)
         new.resume()
+        old.process.wait(60)
         wait("the new leader", lambda: "Leader: 3" in self.describe("orders"))
         restart(old)
         self.wait_for_isr("orders", 2)
@@ -97,7 +98,11 @@ class Truncation(SetAsideCase):
         return old, entry
 
     def test_the_unreplicated_tail_of_a_cleanly_stopped_leader_causes_no_note_in_status(self):
-        old, entry = self.restart_leader_with_unreplicated_tail(lambda node: node.terminate())
+        def begin_shutdown(node):
+            node.process.terminate()
+            wait("the transfer of the leadership", lambda: "orders-0 to 3" in node.tail())
+
+        old, entry = self.restart_leader_with_unreplicated_tail(begin_shutdown)
         self.assertEqual((entry["impact"], exported(old, entry)[-1]), ("no-loss", 5))
         wait("the note of doctor", lambda: "superseded" in self.admin("doctor", check=False).stdout)
         self.assertNotIn("[set-aside]", self.admin("status", check=False).stdout)

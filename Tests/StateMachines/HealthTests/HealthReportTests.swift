@@ -110,7 +110,7 @@ struct HealthReportTests {
             ("a certificate with 13 days left", 312), ("a disk that fills within hours", 5),
         ] {
             let situation = Situation.named(name)
-            let deadline = situation.cluster[node: 1].now + .hours(Int64(hours))
+            let deadline = situation.cluster.now + .hours(Int64(hours))
             let finding = situation.report.findings[0]
             #expect(finding.deadline == deadline && finding.evidence.contains(deadline.iso8601))
         }

@@ -263,7 +263,9 @@ extension Situation {
         Situation("a disk cannot be measured", "warning broker-unknown") {
             $0[node: 1].directories[0].bytes = nil
         },
-        Situation("a failed directory with the only replica", "error failed-directory, error leaderless") {
+        Situation(
+            "a failed directory with the only replica", "error failed-directory, error leaderless"
+        ) {
             $0[node: 3].directories[0].state = .offline
             ($0.partition.leader, $0.partition.inSyncReplicas) = (.none, [])
         },
@@ -401,10 +403,9 @@ extension Situation {
 extension ClusterObservations {
     fileprivate mutating func expireCertificate(inHours hours: Int64, lifetimeHours: Int64 = 8_760)
     {
-        // A timestamp before 1970 cannot be encoded.
-        let (start, end) = (Timestamp(0), Timestamp(0) + .hours(lifetimeHours))
-        self[node: 1].now = start + .hours(lifetimeHours - hours)
-        self[node: 1].certificates = [.init(listener: "SSL", expiresAt: end, validFrom: start)]
+        self[node: 1].certificates = [
+            .init(listener: "SSL", expiresAt: now + .hours(hours), lifetime: .hours(lifetimeHours))
+        ]
     }
 
     fileprivate mutating func loseControllers(reasons: [String]) {

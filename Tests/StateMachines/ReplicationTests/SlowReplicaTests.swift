@@ -185,7 +185,8 @@ struct SlowReplicaDetectorTests {
         #expect(fixture.detector.slowReplicas.map(\.cause) == [.disk(path: "/data")])
     }
 
-    @Test func `slowness follows the leadership only if the former slow leader has just recovered`() {
+    @Test func `slowness follows the leadership only if the former slow leader has just recovered`()
+    {
         let cases: [(formerLatency: Int, delaySeconds: Int, follows: Bool)] = [
             (3, 0, true), (500, 0, false), (3, 60, false),
         ]

@@ -117,7 +117,8 @@ extension NodeObservations {
         let security = node.security
         certificates = node.boundConfiguration.securityProtocols.keys.sorted().compactMap { name in
             guard let tls = security.tls(of: name), let expiry = tls.expiresAt else { return nil }
-            return Certificate(listener: name, expiresAt: expiry, validFrom: tls.validFrom)
+            return Certificate(
+                listener: name, expiresAt: expiry, validFrom: tls.validFrom, lifetime: tls.lifetime)
         }
         advertisedAddressFailure = node.health.advertisedAddressFailure
         logBytes = shards.reduce(0) { $0 + $1.logBytes }

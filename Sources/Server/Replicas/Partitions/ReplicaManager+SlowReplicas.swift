@@ -119,8 +119,8 @@ extension ReplicaManager {
     }
 
     /// Returns the partition's replicas that are in a slow location. A replica that a reassignment is waiting for does
-    /// not count, because the reassignment completes only when that replica is in the ISR. This broker does not count if
-    /// its leaderships have made it slow, because the next leader would become slow too.
+    /// not count, because the reassignment completes only when that replica is in the ISR. This broker does not count
+    /// if its leaderships have made it slow, because the next leader would become slow too.
     private func slowReplicas(of partition: Partition, among slow: [SlowReplica]) -> [BrokerID] {
         guard let state = context.image.partition(partition.key) else { return [] }
         let isShrinking = state.removingReplicas.count > state.addingReplicas.count

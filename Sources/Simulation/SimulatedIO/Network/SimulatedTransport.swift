@@ -58,6 +58,7 @@ public final class SimulatedTransport: Transport, @unchecked Sendable {
         var subject: String? { nil }
         var expiresAt: Timestamp? { nil }
         var validFrom: Timestamp? { nil }
+        var lifetime: Duration? { nil }
 
         func reload(
             _ settings: TLSSettings, validateOnly: Bool,

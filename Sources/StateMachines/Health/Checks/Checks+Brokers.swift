@@ -317,7 +317,6 @@ extension NodeObservations.Certificate {
 
     /// The remaining validity at which the certificate is reported.
     fileprivate var notice: Duration {
-        guard let validFrom else { return Self.noticeMax }
-        return min(Self.noticeMax, max(expiresAt - validFrom, .zero) / Self.noticeDivisor)
+        lifetime.map { min(Self.noticeMax, $0 / Self.noticeDivisor) } ?? Self.noticeMax
     }
 }

@@ -9,7 +9,8 @@ extension ClusterObservations {
 
     /// Reports the replicated partitions whose replicas are all in one rack, although the cluster has other racks.
     private var rackFindings: [HealthFinding] {
-        let racks = Dictionary(brokers.compactMap { broker in broker.rack.map { (broker.id, $0) } }) {
+        let racks = Dictionary(brokers.compactMap { broker in broker.rack.map { (broker.id, $0) } })
+        {
             $1
         }
         guard Set(racks.values).count > 1 else { return [] }

@@ -131,11 +131,16 @@ extension NodeObservations.Certificate {
     fileprivate init?(_ json: JSONValue) {
         guard let listener = json["listener"]?.string, let expiry = json.timestamp("expiresAt")
         else { return nil }
-        self.init(listener: listener, expiresAt: expiry, validFrom: json.timestamp("validFrom"))
+        self.init(
+            listener: listener, expiresAt: expiry, validFrom: json.timestamp("validFrom"),
+            lifetime: json.duration("lifetimeMs"))
     }
 
     fileprivate var json: JSONValue {
-        ["listener": listener, "expiresAt": expiresAt.rawValue, "validFrom": validFrom?.rawValue]
+        [
+            "listener": listener, "expiresAt": expiresAt.rawValue, "validFrom": validFrom?.rawValue,
+            "lifetimeMs": lifetime?.inMilliseconds,
+        ]
     }
 }
 

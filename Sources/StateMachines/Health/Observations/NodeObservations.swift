@@ -17,9 +17,15 @@ package struct NodeObservations: Hashable, Sendable {
         package let expiresAt: Timestamp
         /// The latest start of validity among the certificates that `expiresAt` covers, or nil if it is unknown.
         package let validFrom: Timestamp?
+        /// The whole period of validity of the certificate that expires at `expiresAt`, or nil if it is unknown.
+        package let lifetime: Duration?
 
-        package init(listener: String, expiresAt: Timestamp, validFrom: Timestamp? = nil) {
+        package init(
+            listener: String, expiresAt: Timestamp, validFrom: Timestamp? = nil,
+            lifetime: Duration? = nil
+        ) {
             (self.listener, self.expiresAt, self.validFrom) = (listener, expiresAt, validFrom)
+            self.lifetime = lifetime
         }
     }
 

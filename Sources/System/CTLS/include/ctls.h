@@ -43,6 +43,8 @@ int ctls_verify_own_certificate(ctls_context *context);
 /// A period of validity, in seconds since 1970.
 typedef struct {
     int64_t start, end;
+    /// The length in seconds of the whole period of validity of the certificate that expires at `end`.
+    int64_t lifetime;
 } ctls_validity;
 /// Returns the period in which the local certificate, and the certificates in its chain or in the trust store that have
 /// signed it, are all valid. Both times are -1 if there is no local certificate.

@@ -314,7 +314,9 @@ struct NodeInspector: Sendable {
                 observed.isBroker = node.isBroker
                 if let expiry = context.expiresAt {
                     observed.certificates = [
-                        .init(listener: listener, expiresAt: expiry, validFrom: context.validFrom)
+                        .init(
+                            listener: listener, expiresAt: expiry, validFrom: context.validFrom,
+                            lifetime: context.lifetime)
                     ]
                 }
                 return observed.certificateFindings.first
