@@ -3,6 +3,7 @@
 import glob
 import json
 import os
+import pathlib
 import re
 import shutil
 import struct
@@ -13,6 +14,7 @@ from confluent_kafka import Producer
 from support.checker import read_all
 from support.cluster import PORT_BASE, Cluster, run
 from support.console.browser import BrowserTestCase
+from support.remedies import preloaded
 from support.storage.corruption import flip
 from support.storage.set_aside import (
     NO_CHECKPOINTS,
@@ -78,6 +80,10 @@ class Truncation(SetAsideCase):
     def restart_leader_with_unreplicated_tail(self, stop):
         """Stops a leader whose follower lacks its last records. Returns the leader and its entry after a restart."""
         _, old, new = self.begin(3, controllers=1, broker_session_timeout_ms=6000)
+        variables = preloaded(self.cluster, "slow_calls", MARTLET_SLOW_CALLS=old.directory)
+        old.prefix = ["env", *map("=".join, variables.items())]
+        old.terminate()
+        restart(old)
         self.create("orders", "2:3")
         write(self.bootstrap, "orders", range(3))
         producer = Producer({"bootstrap.servers": self.bootstrap, "acks": 1, "log_level": 0})
@@ -88,9 +94,13 @@ class Truncation(SetAsideCase):
         for number in 4, 5:
             producer.produce("orders", value(number) * 200_000)
             self.assertEqual(producer.flush(60), 0)
+        # The firewall keeps the leader from truncating its log before it exits.
+        firewall = pathlib.Path(old.directory, "firewall")
+        firewall.write_text(str(new.port))
         stop(old)
         new.resume()
         old.process.wait(60)
+        firewall.unlink()
         wait("the new leader", lambda: "Leader: 3" in self.describe("orders"))
         restart(old)
         self.wait_for_isr("orders", 2)
