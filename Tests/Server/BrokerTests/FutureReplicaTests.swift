@@ -117,6 +117,23 @@ struct FutureReplicaTests {
         #expect(replica.partition.log.durableLogStartOffset == 2)
     }
 
+    @Test func `a move completes if the log start offset passes the end of the copy during a sync`()
+        throws
+    {
+        let replica = try VirtualReplica(3)
+        replica.flushers[1].latency = .seconds(1)
+        replica.partition.move(to: replica.directories[1])
+        replica.loop.run(.milliseconds(100))
+        for _ in 0..<2 { try replica.append() }
+        replica.loop.run(.milliseconds(100))
+        try replica.partition.log.advanceLogStart(to: 4)
+        replica.loop.run(.seconds(10))
+        #expect(replica.directories.map(\.isOffline) == [false, false])
+        #expect(replica.partition.directory === replica.directories[1])
+        #expect(replica.partition.log.logStartOffset == 4)
+        #expect(replica.partition.log.logEndOffset == 5)
+    }
+
     @Test func `a moved log does not wait for pending syncs on its old disk`() throws {
         let replica = try VirtualReplica(3)
         replica.flushers[0].latency = .hours(1)

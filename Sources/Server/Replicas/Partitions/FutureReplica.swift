@@ -288,6 +288,8 @@ package final class FutureReplica {
             guard let left else { return }
             return try partition.swapLog(for: self, leaving: left)
         }
+        // If the source's log start offset has passed the future log during the sync, the next step restarts the copy.
+        guard log.logEndOffset >= source.logStartOffset else { return step() }
         let missing = try source.bytes(from: next, upTo: source.logEndOffset)
         guard missing <= Int64(Self.chunkBytesMax) else { return step() }
         // Appends are blocked from here on. The remaining records were written recently, so they are read on the loop.
