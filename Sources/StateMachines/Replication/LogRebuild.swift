@@ -5,14 +5,17 @@ public import Model
 /// ISR for that replacement.
 ///
 /// A leader adds a follower to the ISR when the follower fetches at or above the high watermark. The follower
-/// therefore stays out of the ISR by delaying exactly these fetches, which also works with a Kafka leader. The
-/// follower still fetches every record that it knows to be committed.
+/// therefore stays out of the ISR by delaying exactly these fetches, which also works with a Kafka leader.
 ///
 /// Invariant: a fetch is delayed only while the follower is certainly outside the ISR and the partition accepts writes
-/// without the follower, and only during one period of `isrDelayMax`.
+/// without the follower, and only during one period of `isrDelayMax`. The delay ends at most `unreplicatedTimeMax`
+/// after the leader has committed a record without the follower.
 public struct LogRebuild: Sendable {
     /// The longest time for which a follower that has caught up stays out of the ISR to wait for its replacement.
     public static let isrDelayMax = Duration.seconds(10)
+    /// The longest time for which the leader may commit records without a follower that delays its fetches. A Kafka
+    /// follower pauses for the same time after a failed fetch (`replica.fetch.backoff.ms`).
+    static let unreplicatedTimeMax = Duration.seconds(1)
     static let backoff = Duration.seconds(1)
     /// The limit is longer than the leader's wait for an abandoned copy, so that repeated failures cannot prevent the
     /// removal of tombstones for ever.
@@ -28,14 +31,25 @@ public struct LogRebuild: Sendable {
         case failure(String)
     }
 
+    /// The period in which the follower delays its fetches.
+    private struct Delay {
+        let start: Instant
+        /// The follower's log end offset at `start`.
+        let logEnd: Offset
+        /// The last time at which the leader was known to have committed no record at or above `logEnd`.
+        var leaderIdleAt: Instant
+
+        var end: Instant { min(start + isrDelayMax, leaderIdleAt + unreplicatedTimeMax) }
+    }
+
     /// The current attempt, or nil if no replacement is being built.
     public var replacement: LogReplacement?
     public private(set) var obstacle: Obstacle?
     /// The highest high watermark that the leader has returned in this leader epoch.
     private var leaderHighWatermark: Offset?
     private var isOutsideISR: Bool
-    /// The time of the first delayed fetch.
-    private var delayedAt: Instant?
+    /// The delay, or nil if no fetch has been delayed yet.
+    private var delay: Delay?
     private var failures = 0
     private var retryAt = Instant.zero
 
@@ -72,9 +86,12 @@ public struct LogRebuild: Sendable {
     /// higher value proves that the follower is outside the ISR.
     ///
     /// - Parameter logEnd: The follower's log end offset before it appends the records of the response.
-    public mutating func leaderResponded(highWatermark: Offset, logEnd: Offset) {
+    public mutating func leaderResponded(highWatermark: Offset, logEnd: Offset, now: Instant) {
         leaderHighWatermark = max(leaderHighWatermark ?? .zero, highWatermark)
         if logEnd < highWatermark { isOutsideISR = true }
+        if let delay, now < delay.end, highWatermark <= delay.logEnd {
+            self.delay?.leaderIdleAt = now
+        }
     }
 
     /// Returns true if the follower may fetch from `logEnd` now, and assumes that the follower then sends that fetch.
@@ -84,9 +101,9 @@ public struct LogRebuild: Sendable {
     {
         if let leaderHighWatermark, logEnd < leaderHighWatermark { return true }
         if isOutsideISR, obstacle == nil, !isBelowMinISR {
-            let start = delayedAt ?? now
-            delayedAt = start
-            if now - start < Self.isrDelayMax { return false }
+            let current = delay ?? Delay(start: now, logEnd: logEnd, leaderIdleAt: now)
+            delay = current
+            if now < current.end { return false }
         }
         isOutsideISR = false
         return true

@@ -1,6 +1,7 @@
 """Tests the rebuild of a follower that has missed a compaction. The follower keeps its log until the copy is complete."""
 
 import shutil
+import time
 import unittest
 
 from confluent_kafka import Producer
@@ -72,6 +73,16 @@ class Rebuild(unittest.TestCase):
         topic.wait_for_event("replicaRebuilt")
         topic.elect_follower()
         self.assertEqual(topic.keys(), {*KEYS, b"missed", b"later"})
+
+    def test_a_follower_whose_copy_is_throttled_replicates_the_records_that_the_leader_commits(self):
+        topic = self.begin_slow_rebuild()
+        topic.write({b"later": b"value"})
+        # A Kafka follower would have the record now. This follower may stay out of the ISR for one more second.
+        time.sleep(5)
+        topic.leader.kill()
+        topic.tool("configs", "--alter", "--topic", topic.name, "--add-config", "unclean.leader.election.enable=true")
+        topic.wait_for(leader=2, isr={2})
+        self.assertIn(b"later", topic.keys())
 
     def test_a_follower_that_is_killed_during_a_copy_rebuilds_its_log_after_the_restart(self):
         topic = self.begin_slow_rebuild()

@@ -9,7 +9,7 @@ struct LogRebuildTests {
     /// Returns the rebuild of a follower that has fetched from offset 10 while the high watermark was 100.
     private func lagging() -> LogRebuild {
         var rebuild = LogRebuild(isOutsideISR: false)
-        rebuild.leaderResponded(highWatermark: 100, logEnd: 10)
+        rebuild.leaderResponded(highWatermark: 100, logEnd: 10, now: at(0))
         return rebuild
     }
 
@@ -32,19 +32,48 @@ struct LogRebuildTests {
         #expect(LogRebuild.endOfLastGap(in: [(12..<14, 1)], after: 10, below: 11) == 14)
     }
 
+    /// Returns the number of milliseconds for which a follower delays its fetch at the leader's high watermark.
+    ///
+    /// - Parameter highWatermark: Returns the high watermark of the leader's response at the given number of
+    ///   milliseconds, or nil if no response arrives at that time.
+    private func delayMs(highWatermark: (Int64) -> Offset?) -> Int64? {
+        var (rebuild, logEnd) = (lagging(), Offset(100))
+        return stride(from: Int64(0), to: 60_000, by: 100).first { milliseconds in
+            let now = at(60) + .milliseconds(milliseconds)
+            if let committed = highWatermark(milliseconds) {
+                rebuild.leaderResponded(highWatermark: committed, logEnd: logEnd, now: now)
+                logEnd = committed
+            }
+            return rebuild.admitFetch(from: logEnd, isBelowMinISR: false, now: now)
+        }
+    }
+
     @Test func `a follower keeps fetching committed records while it stays out of the ISR`() {
         var rebuild = lagging()
         #expect(admissions(&rebuild, [(50, 0), (100, 1)]) == [true, false])
-        rebuild.leaderResponded(highWatermark: 120, logEnd: 100)
-        #expect(admissions(&rebuild, [(100, 2), (120, 3)]) == [true, false])
+        rebuild.leaderResponded(highWatermark: 120, logEnd: 100, now: at(1))
+        #expect(admissions(&rebuild, [(100, 1), (120, 1)]) == [true, false])
     }
 
-    @Test func `a follower stays out of the ISR for at most ten seconds after it has caught up`() {
+    @Test func `a follower of an idle leader stays out of the ISR for at most ten seconds`() {
+        #expect(delayMs { _ in 100 } == 10_000)
+    }
+
+    @Test func `the delay ends one second after the leader has committed a new record`() {
+        #expect(delayMs { $0 <= 3_000 ? 100 : 120 } == 4_000)
+    }
+
+    @Test func `the delay ends one second after the leader's last response`() {
+        #expect(delayMs { _ in nil } == 1_000)
+        #expect(delayMs { $0 <= 3_000 ? 100 : nil } == 4_000)
+    }
+
+    @Test func `a follower delays its fetches only once in a leader epoch`() {
         var rebuild = lagging()
-        let fetches: [(Offset, Int64)] = [(50, 0), (100, 60), (100, 69), (100, 70)]
-        #expect(admissions(&rebuild, fetches) == [true, false, false, true])
-        rebuild.leaderResponded(highWatermark: 200, logEnd: 100)
-        #expect(admissions(&rebuild, [(200, 71)]) == [true])
+        #expect(admissions(&rebuild, [(100, 0), (100, 1)]) == [false, true])
+        rebuild.leaderResponded(highWatermark: 100, logEnd: 100, now: at(2))
+        rebuild.leaderResponded(highWatermark: 200, logEnd: 100, now: at(2))
+        #expect(admissions(&rebuild, [(200, 2)]) == [true])
     }
 
     @Test func `a follower joins the ISR at once if the ISR is below its minimum size`() {
@@ -57,7 +86,7 @@ struct LogRebuildTests {
     @Test func `a follower that may be in the ISR never delays a fetch`() {
         var rebuild = LogRebuild(isOutsideISR: false)
         #expect(admissions(&rebuild, [(100, 0)]) == [true])
-        rebuild.leaderResponded(highWatermark: 100, logEnd: 100)
+        rebuild.leaderResponded(highWatermark: 100, logEnd: 100, now: at(0))
         #expect(admissions(&rebuild, [(110, 1)]) == [true])
     }
 

@@ -59,7 +59,7 @@ final class ReplicaRebuilder {
 
     func leaderResponded(highWatermark: Offset) {
         let logEnd = partition.log.logEndOffset
-        state.leaderResponded(highWatermark: highWatermark, logEnd: logEnd)
+        state.leaderResponded(highWatermark: highWatermark, logEnd: logEnd, now: context.loop.now)
         if logEnd < highWatermark { resumeFetching() }
     }
 
