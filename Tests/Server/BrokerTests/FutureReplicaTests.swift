@@ -134,6 +134,23 @@ struct FutureReplicaTests {
         #expect(replica.partition.log.logEndOffset == 5)
     }
 
+    @Test func `a move resumes once a lost segment is no longer part of the source log`() throws {
+        let replica = try VirtualReplica(3)
+        let log = replica.partition.log
+        try log.roll(now: 0)
+        try replica.append()
+        try log.flush()
+        log.releaseFiles()
+        try replica.disk.remove("/data/orders-0/00000000000000000000.log")
+        replica.partition.move(to: replica.directories[1])
+        replica.loop.run(.seconds(10))
+        #expect(replica.directories.map(\.isOffline) == [false, false])
+        #expect(replica.partition.directory === replica.directories[0])
+        try log.advanceLogStart(to: 3)
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.directory === replica.directories[1])
+    }
+
     @Test func `a moved log does not wait for pending syncs on its old disk`() throws {
         let replica = try VirtualReplica(3)
         replica.flushers[0].latency = .hours(1)

@@ -332,8 +332,8 @@ package final class FutureReplica {
     private func sourceFailed(_ error: LogError) {
         if error.isCorruption { return waitForRepair(error) }
         partition.storageFailed(error)
-        // The source directory is too full even for a rename. Retry later.
-        guard error.isNoSpace else { return }
+        // The directory stays online if it is too full even for a rename, or if a segment was lost. Retry later.
+        guard !partition.directory.isOffline else { return }
         state = .copying
         scheduleStep(after: Self.retryBackoff)
     }
