@@ -147,8 +147,8 @@ struct IndexStore {
         let size = Int64(count * entrySize)
         try onDisk { () throws(FileError) in
             if try file.size() != size { try file.truncate(to: size) }
-            if isDurable { try file.sync() }
         }
+        if isDurable { try syncing { () throws(FileError) in try file.sync() } }
     }
 
     /// Returns the file, opening it with `mode` if it is not open yet.
