@@ -11,10 +11,13 @@ extension RecordAppender {
     ///
     /// A Kafka broker returns no error in this situation, and even a retriable error makes KafkaJS duplicate or lose
     /// the records of other partitions. After the request's timeout, the partition rejects the batch.
+    ///
+    /// A transaction marker does not wait, because its coordinator retries. If the marker waited, a batch whose
+    /// verification completes in the meantime would follow the marker, and would begin a hanging transaction (KIP-890).
     func holdsWhileLogIsBlocked(
         _ part: PartitionProduceRequest, of batch: ShardProduceRequest, for partition: Partition
     ) -> Bool {
-        guard partition.areAppendsBlocked, partition.leader != nil,
+        guard partition.areAppendsBlocked, partition.leader != nil, part.end == nil,
             context.loop.now < batch.deadline
         else { return false }
         validationQueue.open(part.key)
