@@ -82,7 +82,7 @@ final class MirrorService: ClusterMirrorService {
     /// changed.
     private func worker(of name: Identifier) -> Worker? {
         guard var definition = manager.context.image.definition(ofMirror: name) else { return nil }
-        // The coordinator itself stores these names, and must not restart when they change.
+        // The coordinator itself stores the list of unprotected topics, so a change of that list must not restart it.
         definition.unprotectedTopics = []
         if let known = workers[name], known.definition == definition { return known }
         let keepsCopies =

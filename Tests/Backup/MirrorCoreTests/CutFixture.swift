@@ -38,8 +38,9 @@ struct CutFixture {
         return all
     }
 
-    /// Appends an attempt. Each sweep has the high watermarks in the order of `partitions`, with nil for an offline
-    /// partition. The producers 7 and 8 are settled between all sweeps.
+    /// Appends an attempt. Each element of `sweeps` is one reading of the high watermarks in the order of `partitions`,
+    /// with nil for an offline partition. No transaction marker is being written for the producers 7 and 8 between the
+    /// readings.
     mutating func attempt(at time: Timestamp = 1, _ sweeps: [Offset?]...) {
         let snapshots = offsetsCopy.map { [$0.partition: $0.offsetsSnapshot] } ?? [:]
         var attempt = CutAttempt(

@@ -4,8 +4,8 @@ import TestSupport
 import Testing
 
 struct OverlappingSweepsTests {
-    /// Returns the number and the settled producers of each ordered sweep. Reading `n` is sent after `25 × n` ms. A
-    /// sweep returns its own number as the high watermark, and a listing returns its own number as the producer ID.
+    /// Returns the high watermark and the listed producers of each reading that is provably in order. Reading `n` is
+    /// sent after `25 × n` ms, and returns `n` as its high watermark or as its producer ID.
     private func ordered(roundTrips: [Int], shortest: Int) -> [String] {
         let partition = TopicPartition("t", 0)
         var sweeps = OverlappingSweeps()

@@ -21,8 +21,8 @@ final class CutSearch {
 
     /// The pause before further sweeps, and before the next requests to the leaders.
     private static let pause = Duration.milliseconds(20)
-    /// The longest time for which a round waits for the copies, or takes further sweeps, after its first attempt. The
-    /// time is short, because the topics that are ready get their cuts only when the round ends.
+    /// The longest time for which a round waits for the copies, or reads the high watermarks again, after its first
+    /// attempt. The time is short, because the topics that are ready get their cuts only when the round ends.
     private static let waitTimeout = Duration.seconds(1)
     /// The time for which the attempts use `OverlappingSweeps` after a round has ended with an undecided cut.
     private static let overlapDuration = Duration.seconds(60)
@@ -99,7 +99,8 @@ final class CutSearch {
             time: loop.wallTime, sourcePartitions: Set(topology.partitions.keys),
             progress: collectProgress(),
             groupOffsets: reader?.groupOffsets ?? .fetched(fetchedOffsets), logStarts: logStarts)
-        // The first attempt of a round overlaps even on a short link, because that attempt measures the round trips.
+        // A round's first attempt overlaps its requests even on a fast link, because these requests measure the round
+        // trip time.
         let isUseful =
             deadline == nil || coordinator.roundTrips.shortest >= OverlappingSweeps.roundTripMin
         guard isUseful, loop.now < coordinator.overlapEndTime else {
@@ -114,7 +115,7 @@ final class CutSearch {
                 attempt.receive(sweep: sweep.highWatermarks, settled: sweep.settled)
             }
             sourceFailure = sourceFailure ?? failure
-            // If the delays have varied too much, the attempt continues with consecutive sweeps.
+            // If too few readings are provably in order, the attempt sends the remaining requests one after the other.
             continueSweeps(of: attempt)
         }
     }
@@ -134,7 +135,8 @@ final class CutSearch {
         source.settledProducers(in: topology) { [self] in sweep(attempt, settled: $0) }
     }
 
-    /// Adds an attempt to the history, once all brokers have confirmed that its sweeps have read the current leaders.
+    /// Adds an attempt to the history, once all brokers have confirmed that the attempt has read the high watermarks
+    /// from the current leaders.
     private func finish(_ attempt: CutAttempt) {
         source.confirm(topology) { [self] result in
             guard result.error == nil else { return fail(result.error) }

@@ -46,9 +46,9 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Lets the log start offsets follow the source while some topics get no cut, for example because a disk is full.
-    /// `then` receives true if the mirror has changed. This method reports no failure, because the round already
-    /// reports the missing cut, and a later round retries.
+    /// Advances the log start offsets toward the source's log start offsets while some topics get no cut, for example
+    /// because a disk is full. `then` receives true if the mirror has changed. This method reports no failure, because
+    /// the round already reports the missing cut, and a later round retries.
     private func advanceLogStarts(
         of all: [MirroredTopic], in topology: ClusterTopology, _ planner: MirrorPlanner,
         _ progress: MirrorProgress, then: @escaping (_ hasChanged: Bool) -> Void

@@ -23,7 +23,8 @@ extension MirrorCoordinator {
         }
     }
 
-    /// The topics whose former source had records beyond the cut at the latest comparison, and that are still writable.
+    /// The topics that are still writable in this cluster, and whose former source had records beyond the cut at the
+    /// latest comparison.
     var divergedTopics: [Identifier] {
         let image = manager.context.image
         return comparedDivergence.filter {

@@ -21,7 +21,7 @@ extension MirrorCoordinator {
             broker: context.brokerSettings)
         let progress = MirrorProgress([own] + latestReports) { image.partition($0)?.leaderEpoch }
         var described = planner.describe(progress, localTime: loop.wallTime, listsFailures: false)
-        // The divergence has its own finding.
+        // The finding `mirror-diverged` reports a divergence, so the list of problems omits it.
         described.problems.removeAll { $0 == divergenceProblem }
         // After a complete failover, the problems of the coordinator's last round no longer matter.
         if planner.isFinished { (described.problems, described.warnings) = ([], []) }

@@ -32,7 +32,8 @@ final class MirrorCoordinator {
     /// The state of the copy of the source's topic list, configs and ACLs.
     var following = Following()
     var history = CutHistory()
-    /// The time until which the attempts use `OverlappingSweeps`, because consecutive sweeps have not decided a cut.
+    /// The time until which the attempts use `OverlappingSweeps`, because sequential readings of the high watermarks
+    /// were too far apart to determine a cut.
     var overlapEndTime = Instant.zero
     var roundTrips = OverlappingSweeps.RoundTrips()
     /// The IDs of the source's topics in the latest round that went on to search for a cut. When the mirror discovers a

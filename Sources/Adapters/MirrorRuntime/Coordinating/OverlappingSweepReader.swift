@@ -6,8 +6,8 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// The driver of one `OverlappingSweeps`. It sends the readings at fixed intervals without waiting for the responses,
-/// and measures the round trip to each broker of the source.
+/// The driver of one `OverlappingSweeps`. The driver sends the requests at fixed intervals without waiting for the
+/// responses, and measures the round trip to each broker of the source.
 final class OverlappingSweepReader {
     private let partitions: [TopicPartition]
     private let topology: ClusterTopology
@@ -70,8 +70,8 @@ final class OverlappingSweepReader {
         }
     }
 
-    /// Passes a time that is not earlier than the arrival of the current response. The event loop reads the clock only
-    /// at the start of an iteration, and a response can arrive later in that iteration.
+    /// Calls its callback with a time that is not earlier than the arrival of the current response. The event loop
+    /// reads the clock only at the start of an iteration, and a response can arrive later in that iteration.
     private func readArrivalTime(then: @escaping (Instant) -> Void) {
         loop.scheduleTimer(at: loop.now + .nanoseconds(1)) { [self] in then(loop.now) }
     }

@@ -147,7 +147,7 @@ package struct PartitionCopy {
     /// The group offsets that the copy has read so far, if the partition belongs to `__consumer_offsets`.
     package var offsetsSnapshot: OffsetsSnapshot { OffsetsSnapshot(tracker: tracker) }
 
-    /// Moves the finished runs out of the tracker, so that the tracker applies their group offsets at once.
+    /// Moves the finished transactions out of the tracker, so that the tracker applies their group offsets at once.
     private mutating func collectRuns() {
         for run in tracker.runs {
             if run.markerOffset != nil { finishedRuns.append(run) }
@@ -237,7 +237,7 @@ package struct PartitionCopy {
         let (start, read) = (position, try tracker.read(records))
         collectRuns()
         tracker.confirmedEpoch = fetch.leaderEpoch
-        // The record that has replaced a removed record may lie beyond the cut of a pending attempt.
+        // Compaction removes a record in favor of a later record, which may lie beyond the cut of a pending attempt.
         if read.hasGaps || isCompacted { generationNumber += 1 }
         if read.hasGaps { noteGap(in: response, rules: rules, now: now) }
         check?.skip(to: response.logStartOffset)

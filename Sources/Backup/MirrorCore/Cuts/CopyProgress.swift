@@ -2,9 +2,9 @@ package import BackupCore
 package import InternalRecords
 package import Model
 
-/// The progress of the copy of one log, as the search for a cut needs it.
+/// The progress of the copy of one log, which is an input of the search for a cut.
 package struct CopyProgress {
-    /// The lag from which a round no longer waits for a copy. A later round completes the attempt instead.
+    /// The lag at which the coordinator's round stops waiting for a copy. A later round completes the attempt instead.
     package static let lagMax = Duration.seconds(2)
 
     /// See `PartitionCopy.generation`.

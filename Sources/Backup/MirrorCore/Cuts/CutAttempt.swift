@@ -1,12 +1,14 @@
 package import BackupCore
 package import Model
 
-/// The readings of the source from which a cut can be computed once the copies have reached them.
+/// The offsets that were read from the source at one time. A cut can be computed from these offsets once the copies
+/// have reached them.
 ///
 /// The coordinator creates the attempt from the current progress of the copies, the group offsets and the source's log
-/// start offsets. The coordinator then adds the sweeps, each of which reads all high watermarks of the source.
+/// start offsets. The coordinator then reads all high watermarks of the source several times, and adds each reading as
+/// a `Sweep`.
 package struct CutAttempt {
-    /// The group offsets that were read before the first sweep.
+    /// The group offsets that were read before the first reading of the high watermarks.
     package enum GroupOffsets {
         /// The partitions of `__consumer_offsets`. `isComplete` is false if a partition is missing or outdated.
         case snapshots([TopicPartition: OffsetsSnapshot], isComplete: Bool)
@@ -15,14 +17,15 @@ package struct CutAttempt {
     }
 
     struct Sweep {
-        /// The producers that were settled between the previous sweep and this sweep. See `ConsistentCut`.
+        /// The producers for which no transaction marker was being written, according to a request between the previous
+        /// reading of the high watermarks and this reading. See `ConsistentCut`.
         let settled: Set<ProducerID>
         let highWatermarks: [TopicPartition: Offset]
     }
 
-    /// A time before the first sweep.
+    /// A time before the first reading of the high watermarks.
     let time: Timestamp
-    /// All partitions that the source had during the sweeps, including the partitions that could not be read.
+    /// All partitions that the source had during the attempt, including the partitions that could not be read.
     let sourcePartitions: Set<TopicPartition>
     let groupOffsets: GroupOffsets
     let logStarts: [TopicPartition: Offset]
@@ -47,13 +50,15 @@ package struct CutAttempt {
         }
     }
 
-    /// The partitions that the next sweep must read, in ascending order.
+    /// The partitions whose high watermarks must be read next, in ascending order.
     package var partitions: [TopicPartition] { copies.keys.sorted() }
     package var sweepCount: Int { sweeps.count }
 
-    /// Adds a sweep. The attempt becomes invalid for each partition whose high watermark is missing or has decreased.
+    /// Adds a reading of the high watermarks. The attempt becomes invalid for each partition whose high watermark is
+    /// missing or has decreased.
     ///
-    /// - Parameter settled: The producers that were settled between the previous sweep and this sweep.
+    /// - Parameter settled: The producers for which no transaction marker was being written, according to a request
+    ///   between the previous reading and this reading.
     package mutating func receive(sweep: [TopicPartition: Offset], settled: Set<ProducerID>) {
         let previous = sweeps.last?.highWatermarks
         copies = copies.filter { partition, copy in
@@ -77,7 +82,7 @@ package struct CutAttempt {
 
     /// The relation between the copy of a partition and the attempt.
     enum Status {
-        /// The destination has committed the partition up to the last sweep.
+        /// The destination has committed the partition up to the last high watermark of the attempt.
         case reached
         case behind
         /// The source's partition could not be read, or the copy was unverified when the attempt began. The attempt is
@@ -92,8 +97,9 @@ package struct CutAttempt {
         return copy.committedEnd >= end ? .reached : .behind
     }
 
-    /// Returns true if a copy has not reached the attempt yet but can still complete it. A copy is unverified after
-    /// each new connection, and then returns to its former generation.
+    /// Returns true if a copy has not reached the attempt yet but can still complete it. After each new connection, a
+    /// copy has no generation until it has been compared with the source's log. The copy then has its former generation
+    /// again.
     func isPending(for partition: TopicPartition, _ copy: CopyProgress) -> Bool {
         guard let initial = copies[partition]?.generation, copy.generation ?? initial == initial
         else { return false }

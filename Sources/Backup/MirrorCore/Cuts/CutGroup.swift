@@ -10,7 +10,7 @@ package import Model
 struct CutGroup {
     /// The topics in the order of their names.
     var topics: [MirroredTopic]
-    /// The only partition of a group without producers.
+    /// The group's only partition if the group has no transactional producers, and otherwise nil.
     var partition: TopicPartition?
     var producers: Set<ProducerID> = []
 

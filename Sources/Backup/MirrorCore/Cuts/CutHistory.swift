@@ -10,8 +10,8 @@ package import Model
 package struct CutHistory {
     /// The attempt that a partition has completed.
     struct Completion {
-        /// The last attempt whose sweeps the cut has used. The next cut starts after that attempt, so that it includes
-        /// every transaction of this cut.
+        /// The number of the last attempt whose high watermarks the cut has used. The next cut starts after that
+        /// attempt, so that the next cut includes every transaction of this cut.
         let number: Int
         /// The time of the partition's cut, or nil if the history does not know that time.
         let time: Timestamp?
@@ -26,10 +26,12 @@ package struct CutHistory {
         var failingSince: Instant?
     }
 
-    /// The number of attempts from which the search for one group's cut starts, if the newer attempts are undecided.
+    /// The maximum number of attempts that the search tries as the start of one group's cut. The search tries an older
+    /// attempt if the newer attempts do not determine a cut.
     static let startsMax = 6
-    /// The limits of the history. Beyond them, the history drops the attempts that are closest to their neighbors, so
-    /// the cuts of a lagging copy become less frequent. The history always keeps `startsMax + 2` attempts.
+    /// The limits of the history. Beyond these limits, the history drops the attempts that are closest in time to their
+    /// neighbors, so the cuts of a lagging copy become less frequent. The history always keeps `startsMax + 2`
+    /// attempts.
     package static let attemptsMax = 300
     private static let entriesMax = 250_000
 
@@ -42,7 +44,8 @@ package struct CutHistory {
 
     package var attemptCount: Int { attempts.count }
 
-    /// Appends an attempt whose sweeps are complete, and drops the attempts that no copy still has to reach.
+    /// Appends an attempt that has all its readings of the high watermarks, and drops the attempts that no copy still
+    /// has to reach.
     ///
     /// - Parameter topics: The topics that are being copied.
     package mutating func append(
@@ -62,7 +65,7 @@ package struct CutHistory {
         attempts.removeFirst(max(0, (firstPending ?? attempts.count - 1) - Self.startsMax))
         let fitting = Self.entriesMax / max(attempt.entryCount, 1)
         while attempts.count > max(min(fitting, Self.attemptsMax), Self.startsMax + 2) {
-            // The newest attempts stay, because an undecided attempt needs the sweeps that follow it closely.
+            // The newest attempts stay, because an undecided attempt needs the readings that closely follow it.
             let spans = (1..<attempts.count - Self.startsMax).map {
                 (index: $0, span: attempts[$0 + 1].time - attempts[$0 - 1].time)
             }
@@ -102,7 +105,8 @@ package struct CutHistory {
         }
     }
 
-    /// Returns the offset below which no attempt needs the finished runs of a partition of `__consumer_offsets`.
+    /// Returns the offset below which no attempt needs the finished transactions in a partition of
+    /// `__consumer_offsets`.
     package func firstNeededOffset(of partition: TopicPartition) -> Offset? {
         attempts.lazy.compactMap { $0.snapshots[partition]?.position }.min()
     }

@@ -7,13 +7,13 @@ package import Model
 package struct CutSelection {
     /// The reason why a group has not completed an attempt.
     package enum Obstacle: Equatable {
-        /// The destination has not committed this partition up to the last sweep yet.
+        /// The destination has not committed this partition up to the attempt's last high watermark yet.
         case behind(TopicPartition)
         /// The newest attempt is invalid for this partition. See `CutAttempt.Status.invalid`.
         case invalid(TopicPartition)
         /// The source's high watermark of this partition is below the stored cut.
         case belowStoredCut(TopicPartition)
-        /// More sweeps are needed to decide whether the cut includes the transaction of this producer.
+        /// The high watermarks must be read again to decide whether the cut includes this producer's transaction.
         case undecided(TopicPartition, ProducerID)
         /// A transaction may have written to this partition, whose producers are unknown.
         case unknownProducers(TopicPartition)
@@ -27,7 +27,7 @@ package struct CutSelection {
 
     /// The obstacles of the groups that have completed no attempt in this search.
     package private(set) var obstacles: [Obstacle] = []
-    /// True if a copy without a lasting lag has not reached the newest attempt yet, and is likely to reach it soon.
+    /// True if a copy has not reached the newest attempt yet, but is not lagging and is likely to reach it soon.
     package private(set) var isCatchingUp = false
     /// The partitions whose producers the coordinator must read in the source, in ascending order.
     package private(set) var partitionsToDescribe: [TopicPartition] = []
@@ -38,7 +38,8 @@ package struct CutSelection {
     private var producers: [TopicPartition: Set<ProducerID>] = [:]
     private var partitionWithUnknownProducers: TopicPartition?
     private var found = MirrorCut()
-    /// For each completed attempt by its index, the partitions and the included runs of `__consumer_offsets`.
+    /// The results of the completed attempts, by the attempt's index. A result has the partitions that have completed
+    /// the attempt, and the transactions in `__consumer_offsets` that their cuts include.
     private var completed:
         [Int: (partitions: Set<TopicPartition>, offsetRuns: [TopicPartition: [TransactionRun]])] =
             [:]
@@ -115,7 +116,7 @@ package struct CutSelection {
         return connected
     }
 
-    /// Finds the partitions whose uncopied records may belong to a producer that the search does not know there.
+    /// Finds the partitions in which an unknown producer may have written records that have not been copied yet.
     private mutating func findUnknownProducers(at newest: CutAttempt, now: Instant) {
         let states = Dictionary(topics.map { ($0.name, $0.state) }) { $1 }
         partitionsToDescribe = newest.sourcePartitions.filter { partition in
@@ -128,7 +129,7 @@ package struct CutSelection {
             guard let since = description?.failingSince, now - since >= Self.unreadableGracePeriod
             else { return true }
             guard let state = states[partition.topic], state.phase != .paused else { return false }
-            // The earlier producers predict nothing if the topic is new, or if they are unknown too.
+            // The search relies on the partition's last known producers, unless the topic is new or none are known.
             let isNew = !state.hasCut && !state.isInFirstCopy
             return isNew
                 || state.hasTransactions && progress[partition] == nil
@@ -166,7 +167,7 @@ package struct CutSelection {
         let last = members.compactMap { history.completions[$0.key]?.number }.max() ?? 0
         let offsetsPartitions = group.producers.isEmpty ? [] : offsetsPartitions(of: group)
         var obstacle: Obstacle?
-        // The consecutive attempts that the copies have reached. An attempt also uses the sweeps of the later attempts.
+        // The consecutive attempts that the copies have reached. A cut also uses the later attempts' high watermarks.
         var window: (indexes: Range<Int>, partitions: [TopicPartition])?
         var startCount = 0
         for (index, attempt) in history.attempts.enumerated().reversed() {
@@ -187,7 +188,7 @@ package struct CutSelection {
             (window, startCount) = ((indexes, partitions), startCount + 1)
             if let undecided = addCut(of: partitions, attempts: indexes, producers: group.producers)
             {
-                // The newest attempt is not the cause if an attempt that the copies have reached is undecided.
+                // Report the newest attempt that the copies have reached, instead of a later attempt that is pending.
                 if startCount == 1 { obstacle = undecided }
                 continue
             }
@@ -219,13 +220,13 @@ package struct CutSelection {
             case .invalid: return .invalid(partition)
             }
         }
-        // The leaders forget the runs that end below the stored cut.
+        // A cut cannot start below the stored cut, because the leaders forget the transactions that end there.
         return members.first { attempt.sweeps[0].highWatermarks[$0.name] ?? .none < $0.storedEnd }
             .map { .belowStoredCut($0.name) }
     }
 
     /// Computes the cut that starts at the first of these attempts, and adds it to the result. Returns the obstacle if
-    /// the attempts' sweeps do not decide the cut.
+    /// the attempts' high watermarks do not determine the cut.
     private mutating func addCut(
         of partitions: [TopicPartition], attempts indexes: Range<Int>, producers: Set<ProducerID>
     ) -> Obstacle? {
@@ -238,7 +239,7 @@ package struct CutSelection {
                 return .invalid(partition)
             }
         }
-        // A run that has ended before the attempt, or that begins after the last sweep, does not affect the cut.
+        // A transaction does not affect the cut if it ended before the attempt or begins after the last high watermark.
         let logs = partitions.map { partition in
             let start =
                 attempt.snapshots[partition]?.position

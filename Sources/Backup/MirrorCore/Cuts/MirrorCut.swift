@@ -34,8 +34,8 @@ package struct MirrorCut {
     /// Adds the cut of one partition.
     ///
     /// - Parameters:
-    ///   - runs: The partition's runs that the cut either includes or excludes.
-    ///   - included: The runs that the cut includes.
+    ///   - runs: The partition's transactions that the cut either includes or excludes.
+    ///   - included: The transactions that the cut includes.
     mutating func add(
         _ partition: TopicPartition, offsets: (logStart: Offset, end: Offset),
         runs: [TransactionRun], included: [TransactionRun]

@@ -2,10 +2,11 @@ package import Model
 
 /// The readings of one attempt whose requests overlap, and the rule that determines their order (decision 0503).
 ///
-/// A cut needs sweeps that the source has executed one after the other. If the coordinator waits for each response,
-/// two sweeps are two round trips apart, which is too coarse for a producer that commits often with transaction
-/// version 1. The coordinator therefore sends a reading every `spacing`, and afterwards keeps only the readings whose
-/// order follows from their times.
+/// A *sweep* reads all high watermarks of the source. The readings between the sweeps list the producers for which no
+/// transaction marker is being written. A cut needs readings that the source has executed one after the other. If the
+/// coordinator waits for each response, two sweeps are two round trips apart, which is too coarse for a producer that
+/// commits often with transaction version 1. The coordinator therefore starts a reading every `spacing`. It then keeps
+/// only the readings whose order is proven by the times of their requests and responses.
 ///
 /// A request needs some time to reach a broker, and a response needs some time to return. The rule assumes that the
 /// sum of both times is never more than `margin` below the shortest round trip that was recently measured to any
@@ -38,7 +39,7 @@ package struct OverlappingSweeps {
         let received: Instant
     }
 
-    /// The number of readings. The first reading, the last reading and every second reading are sweeps.
+    /// The number of readings. Every second reading, including the first and the last, reads the high watermarks.
     package static let readingCount = 9
     package static let spacing = Duration.milliseconds(25)
     /// The shortest round trip for which overlapping readings are closer together than consecutive readings.
@@ -55,8 +56,9 @@ package struct OverlappingSweeps {
         steps.append(Step(reading: reading, sent: sent, received: received))
     }
 
-    /// Returns the sweeps that the source has executed one after the other. Each sweep has the producers that were
-    /// settled after the previous returned sweep and before that sweep.
+    /// Returns the readings of the high watermarks that the source has provably executed one after the other. `settled`
+    /// has the producers for which no transaction marker was being written, according to a request between the previous
+    /// returned reading and this reading.
     package func orderedSweeps(shortestRoundTrip: Duration)
         -> [(highWatermarks: [TopicPartition: Offset], settled: Set<ProducerID>)]
     {

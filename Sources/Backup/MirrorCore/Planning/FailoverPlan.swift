@@ -8,7 +8,7 @@ package import Model
 /// A topic without transactions ends at the end of its copy. A topic with transactions ends at its cut, unless the
 /// operator chooses to keep all copied records.
 package struct FailoverPlan {
-    /// The longest period of copied records that a failover sets aside without the operator's choice.
+    /// The longest period of copied records that a failover may set aside without `--exact`.
     static let discardedPeriodMax = Duration.seconds(5)
     /// The largest number of topics in the summary, and of partitions in the line of one producer.
     private static let linesMax = 20
@@ -68,12 +68,13 @@ package struct FailoverPlan {
         }
         for report in reports {
             var cut = topic.state.partitions[Int(report.index)]
-            // The producers of a report describe the whole log. Otherwise the high watermark is the safer end, because
-            // every replica that can become the leader has reached it.
+            // With `--keep-copied`, the log keeps all records, because the report's producer state describes the log up
+            // to its end. In the other cases the high watermark is the safer end, because every replica that can become
+            // the leader has reached it.
             let end = choice == .keepCopied ? report.logEndOffset : report.highWatermark
             guard end > cut.endOffset else { continue }
-            // A transaction that the cut commits may have its marker in the added records, and the producer's next
-            // transaction must be aborted.
+            // The records beyond the cut may include the marker of a transaction that the cut commits. The failover
+            // must then abort that producer's next transaction instead of committing it.
             let stillOpen = report.producers.filter {
                 (0..<cut.endOffset).contains($0.openTransactionOffset)
             }
@@ -108,7 +109,7 @@ package struct FailoverPlan {
             }
             guard report.logEndOffset > cut.endOffset else { continue }
             count += report.logEndOffset - cut.endOffset
-            // The timestamps of the records can be event times, so they serve only if the lag is unknown.
+            // The timestamps of the records can be event times, so they are used only if the lag is unknown.
             if let cutTime, report.isLagMeasured {
                 periods.append(max(now - cutTime - .milliseconds(report.lagMs), .zero))
             } else {

@@ -9,11 +9,11 @@ package import Model
 /// access. The mirror removes no ACL that concerns such a topic, and creates no ACL that concerns only such topics.
 extension MirrorPlanner {
     /// Returns the source's ACLs that the mirror copies. These are the ACLs that can match a selected topic, a selected
-    /// group or a transactional ID, and the DENY rules that restrict the ALLOW rules among them. A selected topic need
-    /// not exist yet.
+    /// group or a transactional ID, and the DENY rules that restrict a copied ALLOW rule. A selected topic need not
+    /// exist yet.
     package func relevantAcls(among acls: [ClusterMirrorChange.Acl]) -> [ClusterMirrorChange.Acl] {
         let scopes = AclScopes(of: mirror, in: image)
-        // Only a pattern can allow access to a name that the mirror does not select.
+        // Among the copied ALLOW rules, only a pattern can also match a name that the mirror does not select.
         let patterns = acls.filter { $0.isAllow && $0.isPattern && isRelevant($0, scopes) }
         return acls.filter { acl in
             isRelevant(acl, scopes)

@@ -7,7 +7,7 @@ internal import TextFormats
 
 /// The changes that the operator's commands request for mirrored topics. Repeating a command changes nothing.
 extension MirrorPlanner {
-    /// The difference between the times of two cuts from which the mirror warns of the older cut.
+    /// The mirror warns of a cut that is older than its newest cut by more than this duration.
     private static let cutTimeDifferenceMax = Duration.seconds(5)
 
     /// Returns the mirror's topics that a command selects. Throws if a name or all patterns select no topic.

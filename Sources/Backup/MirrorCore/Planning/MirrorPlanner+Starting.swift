@@ -102,7 +102,7 @@ extension MirrorPlanner {
                         + "source. To move the topic back, start a mirror of this cluster in the other "
                         + "cluster, and switch that mirror.")
             case .adoptIfEmpty:
-                // A cycle through a third cluster also has unrelated topics, and deleting the topic would be wrong.
+                // Check for a cycle through a third cluster first, because the topic must not be deleted in that case.
                 try checkCycle(candidate)
                 try checkIsEmpty(existing, progress)
                 state.phase = .logTruncation

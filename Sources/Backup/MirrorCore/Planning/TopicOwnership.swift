@@ -4,7 +4,7 @@ package import Model
 /// The state machine that determines which of two sites owns a topic, and whether a command may change the direction
 /// of its mirror (decision 0502).
 ///
-/// Neither site stores this state. It follows from the mirror states and the log end offsets of both sites.
+/// Neither site stores this state. The state is derived from the mirror states and the log end offsets of both sites.
 ///
 ///     unrelated ──start──► mirroring ──stop, switch──► failedOver ──the former source takes a write──► diverged
 ///                              ▲                           │                                              │
@@ -28,7 +28,7 @@ package enum TopicOwnership: Equatable {
         case remote
     }
 
-    /// The topic in one site.
+    /// The state of the topic in one site.
     package struct Observation {
         let clusterID: String
         let topicID: UUID
@@ -73,7 +73,7 @@ package enum TopicOwnership: Equatable {
 
     /// The result of a command that makes the local topic a copy of the remote topic.
     package enum StartDecision: Equatable {
-        /// The local topic is already such a copy.
+        /// The local topic is already a copy of the remote topic.
         case keep
         /// The sites share no records, so the local topic must be empty.
         case adoptIfEmpty
@@ -113,7 +113,7 @@ package enum TopicOwnership: Equatable {
             let newEnd = index < new.logEnds.count ? new.logEnds[index] : 0
             let formerEnd = index < former.logEnds.count ? former.logEnds[index] : 0
             let (recorded, markerCount) = state.sharedRange(of: index)
-            // A site that has lost records no longer shares them.
+            // If a site has lost records below the cut, the shared records end at that site's log end offset.
             let shared = min(recorded, newEnd, formerEnd)
             newWrites.addSaturating(newEnd - shared - min(markerCount, max(0, newEnd - recorded)))
             formerWrites.addSaturating((isFenced ? min(formerEnd, recorded) : formerEnd) - shared)
