@@ -40,7 +40,7 @@ class WithMariaDB(BinlogTestCase):
         admin.delete_topics([self.topic])[self.topic].result(120)
         self.wait_for_status("differs from its topic in 3 rows. The table's topic was deleted or recreated")
         self.assert_repairs(3)
-        # The deleted topic may have had rows that a consumer still has, although the table lacks them.
+        # A consumer may have read rows from the deleted topic that the table no longer has.
         self.wait_for_status("UNVERIFIED", "consumers may have missed", "clear-warnings deleted")
         self.clear_warnings()
         self.wait_for_tables({"deleted.items": "VERIFIED"})

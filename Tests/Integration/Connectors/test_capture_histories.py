@@ -234,7 +234,7 @@ class Histories:
         if self.has_outbox:
             self.outbox_events += 1
             insert = f"INSERT INTO {self.outbox} VALUES ({self.outbox_events}, 'order', '1', '{self.outbox_events}')"
-            # The row of the previous event remains until now, as it does if a scheduled job empties the outbox.
+            # Delete the row of the previous event only now, as a scheduled job that empties the outbox would.
             self.sql(f"DELETE FROM {self.outbox}; {insert};")
         # The pauses let the checks and repairs of earlier steps overlap with the next step at varying points.
         time.sleep(self.random.choice([0, 0.2, 0.8]))

@@ -48,8 +48,8 @@ extension TableCheckLedger {
     /// Requests a check of each table whose topic has lost records since the topic was last listed.
     ///
     /// - Parameter states: The state of each recorded topic that exists, by name.
-    /// - Parameter earlier: The ledger before the topics were listed. This method ignores a table whose topic a command
-    ///   has recorded since then, because `states` may omit that topic or be older than the record.
+    /// - Parameter earlier: The ledger before the topics were listed. This method ignores a table if a command has
+    ///   recorded the table's topic since then, because `states` may omit that topic or have an older state of it.
     package mutating func updateTopics(
         to states: [String: TopicState], listedFor earlier: TableCheckLedger
     ) {
@@ -66,7 +66,7 @@ extension TableCheckLedger {
         entries[table]?.topic = current
         version += 1
         guard let known = entry.topic, known.name == current.name else { return }
-        // A topic that did not exist was created by the first record of an empty table, which loses nothing.
+        // If the topic did not exist before, the first record of an empty table has created it. Nothing is lost.
         if current.id != known.id, !known.id.isEmpty {
             recordLostEvents(in: table, because: "The table's topic was deleted or recreated")
         } else if current.hasExpiredRecords, entry.outcome == .equal {

@@ -195,7 +195,7 @@ package struct TableCheckLedger: Sendable {
             // Show the failure only if the table still needs a check. A known difference always remains in the status.
             if entry.request != nil, entry.differingRows == nil { entry.outcome = outcome }
         } else {
-            // A difference also disappears if its records expire, so only a conclusive comparison ends its warning.
+            // Retention can hide a difference, so only a conclusive comparison clears the warning about a difference.
             if entry.differingRows != nil, case .unverifiable = outcome, entry.suspicion == nil {
                 entry.suspicion = Suspicion(event: "An earlier check has found differences")
             }

@@ -67,7 +67,7 @@ extension TableCheckLedger {
         case .unverifiable(let cause), .failed(let cause): detail = cause
         }
         let isChecking = runsChecks && entry.request != nil && entry.failures < failuresMax
-        // The warning waits for a pending check only if that check is likely to clear the suspicion.
+        // A pending check delays the warning only if that check is likely to clear the suspicion.
         let mayBeCleared = isChecking && !hasLostEvents && !entry.showsProblem
         if state == .unverified, entry.suspicion != nil, !mayBeCleared {
             let reason = isChecking ? "" : detail.map { " \($0)" } ?? ""

@@ -30,7 +30,8 @@ package enum InconclusiveCause: Equatable, Sendable {
     /// Some values could not be compared, but the findings are not affected. The text has the reason.
     case skippedValues(String)
 
-    /// True if the cause can hide a difference. The other causes matter only if they explain a finding.
+    /// True if the cause can hide a difference. Any other cause makes a comparison inconclusive only if that cause
+    /// explains a finding.
     var canHideDifferences: Bool {
         switch self {
         case .omittedRows, .placeholder: false

@@ -19,9 +19,9 @@ package typealias TemporaryFileFactory = () throws -> any File
 
 /// A store that divides row versions into ranges of key hashes, so that each range can be compared in memory.
 ///
-/// A topic is not ordered by key. Without this store, each range would need another pass over the topic. The store
-/// has two lists for each range, one with table rows and one with topic records. The store keeps the order within a
-/// list, and creates its temporary file only if a buffer becomes full.
+/// A topic is not ordered by key. Without this store, each range would need another pass over the topic. The store has
+/// two lists for each range: the table rows and the topic records. The store keeps the order within a list, and creates
+/// its temporary file only if a buffer becomes full.
 final class KeyRangeStore {
     private struct VersionList {
         /// The byte ranges of the temporary file that hold the row versions that were flushed from `buffer`.
@@ -31,7 +31,7 @@ final class KeyRangeStore {
 
     private let bufferBytes: Int
     private let makeFile: TemporaryFileFactory
-    /// The list of the table rows and the list of the topic records, for each range in turn.
+    /// Two consecutive lists for each range: first the table rows, and then the topic records.
     private var lists: [VersionList]
     private var file: (any File)?
     private var fileSize: Int64 = 0

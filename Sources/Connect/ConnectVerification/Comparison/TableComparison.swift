@@ -176,7 +176,7 @@ package final class TableComparison {
     private func digests(of row: DigestedRow, in group: Int) throws -> [ValueDigest] {
         var digests = [ValueDigest](repeating: .absent, count: groups[group].columnNames.count)
         for (position, (name, digest)) in row.columns.enumerated() {
-            // Most rows have their columns in the same order, so that the name needs no hashing.
+            // Most rows have their columns in the same order, so try the position before hashing the name.
             let isInOrder = position < digests.count && groups[group].columnNames[position] == name
             if let number = isInOrder ? position : groups[group].columnNumbers[name] {
                 digests[number] = digest

@@ -109,8 +109,8 @@ package struct RecordLayout {
         row.namedFields ?? [("value", row)]
     }
 
-    /// Follows the nested structs that a delete event changes. If the record of a delete event has no value, this
-    /// method follows the structs that change with the row.
+    /// Returns the path to the row, by descending into the nested structs that differ between a write and a delete
+    /// event. If the record of a delete event has no value, this method compares the writes of two rows instead.
     private static func findRowPath(in samples: SampleRecords) -> [String] {
         var write = samples.original.create.value.value
         var other = samples.original.delete?.value.value ?? .null

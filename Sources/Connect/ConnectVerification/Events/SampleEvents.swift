@@ -7,7 +7,8 @@ extension ConnectRecord {
     private static let constantSourceFields = ["connector", "name", "db", "schema", "table"]
     private static let connectorHeader = "__debezium.context.connectorLogicalName"
     private static let runHeader = "__debezium.context.runId"
-    /// The amount added to a timestamp to change it. The amount exceeds a day in every unit, so the date changes too.
+    /// The amount that is added to a sample's timestamp. The amount exceeds a day in every time unit, so the date
+    /// changes too.
     private static let largeIncrement: Int64 = 100_000_000_000_001
 
     var createEvent: ConnectRecord { replacing(["op": .string("c")]) }

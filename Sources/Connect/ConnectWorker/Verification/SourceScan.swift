@@ -74,7 +74,7 @@ final class SourceScan {
         for (name, topic) in topics { topics[name]?.hasOneTable = topic.layouts.count == 1 }
     }
 
-    /// Reads the tables that share a topic, unless a comparison could not prove any difference.
+    /// Reads the tables that share a topic, unless their comparison would be unable to prove any difference.
     private func readTables(_ tables: [RoutedTable], into group: Int) throws {
         guard let layouts = try deriveLayouts(of: tables, in: group) else { return }
         if layouts[0].isKeyless { session.comparison.declareKeyless(group) }
@@ -97,7 +97,7 @@ final class SourceScan {
         var layouts: [RecordLayout] = []
         for table in tables {
             try session.reportProgress("listing the tables")
-            // A repair copies the sample's metadata into delete events, so the sample must be newer than the window.
+            // A repair copies the sample's metadata into delete events, so read the sample after the window has begun.
             let event = try reader.sampleEvent(of: table.name)
             do throws(ConnectError) {
                 layouts.append(
@@ -259,7 +259,7 @@ final class SourceScan {
         for effect in effects {
             if owner == nil, layout.isKeyless { return declare(.foreignRecord, in: topic.group) }
             if let key = effect.key, repairedKeys?.mayContain(key) == false { continue }
-            // After a deletion by any producer, a consumer certainly lacks the row.
+            // Only the origin of a write matters, because a deletion by any producer removes the consumer's row.
             if case .write = effect { origin.mayBeForeign = owner == nil }
             try session.comparison.add(
                 effect, from: origin, to: topic.group,

@@ -128,7 +128,7 @@ final class SourceVerification {
         try scan.readTables(tables)
         try reader.markLogPosition()
         if session.task == nil {
-            // A connector that is not running cannot catch up, which matters only if some rows differ.
+            // A connector that is not running cannot catch up with the database. That matters only if some rows differ.
             try scan.readNewRecords()
             let results = try session.compareTablesWithTopics()
             guard results.contains(where: \.hasFindings) else { return (results, KeyFilter()) }
