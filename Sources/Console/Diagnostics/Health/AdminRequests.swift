@@ -28,7 +28,7 @@ package func concurrently<Input: Sendable, Output: Sendable>(
 }
 
 /// Runs `operation`, and cancels it at `deadline`. The requests of a cancelled operation fail with `cancelled`, so the
-/// operation returns the observations that it has made until then.
+/// operation returns the results that it has collected until then.
 package func withDeadline<Output: Sendable>(
     _ deadline: Instant, _ operation: @escaping @Sendable () async -> Output
 ) async -> Output {
@@ -68,8 +68,8 @@ extension Admin {
 }
 
 extension ClientConfiguration {
-    /// Returns the configuration of a client that connects only to `address`, and that does not retry. Only the timeout
-    /// of an operation ends its wait, because a shorter limit for the connection setup would fail on a slow link.
+    /// Returns the configuration of a client that connects only to `address`, and that does not retry. The connection
+    /// setup is limited only by the operation's timeout, because a shorter limit would fail on a slow link.
     func direct(to address: ServerAddress) -> ClientConfiguration {
         var direct = self
         (direct.bootstrapServers, direct.isDirect) = ([address], true)

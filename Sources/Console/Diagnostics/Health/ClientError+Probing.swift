@@ -20,7 +20,8 @@ extension ClientError {
         return FailureEvidence(cause) != .timeout
     }
 
-    /// True if a server has responded to DescribeQuorum that it is not the active controller, or that it knows none.
+    /// True if a server has responded to DescribeQuorum that it is not the active controller, or that it knows no
+    /// active controller.
     var isNoControllerResponse: Bool {
         guard case .rejected(let code, _) = self else { return false }
         return [.notLeaderOrFollower, .notController, .leaderNotAvailable].contains(code)
@@ -45,7 +46,7 @@ extension ClusterDescription {
         healthReport?.isMetadataStale == true && healthReport?.metadataAge != nil
     }
 
-    /// Returns true if evidence exists that the server that sent this description has no active controller.
+    /// Returns true if the server that sent this description is known to have no active controller.
     ///
     /// A broker holds DescribeQuorum until a controller responds, so a lost quorum causes a timeout. A slow network
     /// causes the same timeout. The timeout therefore counts only if the broker also reports that it has lost contact

@@ -24,17 +24,19 @@ package struct ClusterInspector: Sendable {
         (self.client, self.runtime) = (client, runtime)
     }
 
-    /// Observes the whole cluster.
+    /// Collects the state of the whole cluster.
     ///
     /// - Parameters:
     ///   - probe: A probe that watches no topics.
-    ///   - deadline: The time at which this method returns. The model reports the missing observations as unverified.
+    ///   - deadline: The time at which this method returns. The health model reports the parts of the cluster that have
+    ///     not responded by then as unverified.
     ///   - readsTimestamps: True to also read the largest timestamp of each partition. The timestamps can cause only
     ///     findings of severity `note`.
     package func inspect(
         using probe: ClusterProbe, until deadline: Instant, readsTimestamps: Bool = false
     ) async -> ClusterProbe.Outcome {
-        // The probe leaves a third of the time, so that a silent server cannot prevent the examination of the others.
+        // The probe gets only two thirds of the time, so that an unresponsive server cannot prevent the examination of
+        // the other servers.
         let probeDeadline = deadline - (deadline - SystemClock.monotonic()) / 3
         let outcome = await withDeadline(probeDeadline) { await probe.probeUntilConfirmed() }
         guard case .snapshot(let probed) = outcome else { return outcome }
@@ -254,7 +256,7 @@ package struct ClusterInspector: Sendable {
     /// Adds the target replicas of ongoing reassignments to the snapshot. This method sends a request only if some
     /// replica is out of sync. If the request fails, the model reports the target replicas as lagging.
     func addReassignments(to snapshot: inout ClusterSnapshot) async {
-        // A broker forwards the request to the controller, so it would fail like DescribeQuorum.
+        // A broker forwards the request to the controller, so the request fails if DescribeQuorum has failed.
         guard let source = snapshot.source, !snapshot.isQuorumLost,
             snapshot.quorum.error?.isTimeout != true,
             snapshot.partitions.contains(where: { $1.inSyncReplicas.count < $1.replicas.count })

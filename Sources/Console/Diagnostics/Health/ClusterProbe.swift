@@ -39,7 +39,7 @@ package actor ClusterProbe {
     package static let defaultTimeout = Duration.seconds(10)
     /// The timeout of DescribeQuorum for a broker that already reports that it has no contact with the controller.
     private static let staleBrokerTimeout = Duration.seconds(1)
-    /// The duration of a round after which its first responses may be outdated.
+    /// If a round lasts longer than this duration, its first responses may be outdated.
     private static let responseAgeMax = Duration.seconds(1)
     /// How long a cluster failure must last before the tool reports it. A normal failover completes within this time.
     package static let confirmationTime = Duration.seconds(2)

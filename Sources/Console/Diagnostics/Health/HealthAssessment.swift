@@ -13,7 +13,7 @@ package struct HealthAssessment: Sendable {
     package var unavailable: [HealthFinding] = []
     package var isQuorumLost = false
 
-    /// True if a suspected failure rests only on a timeout, so that a longer wait may still bring a response.
+    /// True if a suspected failure is based only on a timeout, so that a longer wait may still bring a response.
     package var hasTimeouts: Bool { suspected.contains(where: \.reportsMissingObservation) }
 
     /// All health findings, with root causes before their consequences.

@@ -1,11 +1,12 @@
 internal import Model
 
-/// The timeouts of a `ClusterProbe`. They start short, so that a tool reports an outage within seconds. They grow if
-/// the network or the servers are slow, so that the probe still observes a slow cluster (decision 0504).
+/// The timeouts of a `ClusterProbe`. The timeouts start short, so that a tool reports an outage within seconds. They
+/// grow if the network or the servers are slow, so that the probe still receives the responses of a slow cluster
+/// (decision 0504).
 struct ProbeTimeouts: Hashable, Sendable {
     private static let responseMin = Duration.milliseconds(2_500)
     private static let responseMax = Duration.seconds(30)
-    /// The duration below which a round without timeouts restores the initial timeouts.
+    /// A round that is shorter than this duration, and in which no request has timed out, resets the timeouts.
     private static let fastRoundMax = Duration.seconds(1)
 
     /// How long a round waits for the other servers after the first server has responded. This time includes their

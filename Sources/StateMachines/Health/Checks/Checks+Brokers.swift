@@ -311,11 +311,11 @@ extension NodeObservations {
 
 extension NodeObservations.Certificate {
     private static let noticeMax = Duration.hours(24 * 14)
-    /// The period of validity divided by the notice. The tools that issue short-lived certificates renew each
-    /// certificate before the last eighth of its period of validity.
+    /// A short-lived certificate is reported during the last eighth of its period of validity, because the tools that
+    /// issue such certificates renew them before that time.
     private static let noticeDivisor = 8
 
-    /// The remaining validity at which the certificate is reported.
+    /// How long before its expiry the certificate is reported.
     fileprivate var notice: Duration {
         lifetime.map { min(Self.noticeMax, $0 / Self.noticeDivisor) } ?? Self.noticeMax
     }

@@ -21,7 +21,7 @@ package struct StopSafety: Sendable {
     private let runningBrokers: Set<BrokerID>
 
     /// - Parameters:
-    ///   - caughtUpVoters: The voters that have caught up with the quorum leader since the observation began.
+    ///   - caughtUpVoters: The voters that have caught up with the quorum leader since the check began.
     ///   - lostNodes: The nodes that will not return, according to the operator. The rules do not wait for these nodes.
     package init(
         _ cluster: ClusterObservations, caughtUpVoters: Set<BrokerID> = [],
@@ -29,7 +29,7 @@ package struct StopSafety: Sendable {
     ) {
         (self.cluster, self.lostNodes) = (cluster, lostNodes)
         self.caughtUpVoters = caughtUpVoters.subtracting(lostNodes)
-        // A node does not probe the other brokers, so it relies on the controller.
+        // When a node applies these rules, it does not probe the other brokers, and counts every unfenced broker.
         let running = cluster.brokers.filter {
             !$0.isFenced && ($0.reachability == .reachable || cluster.observingNode != nil)
         }

@@ -30,7 +30,7 @@ public struct HealthFinding: Hashable, Sendable {
     public private(set) var partitions: [TopicPartition] = []
     /// The time at which a risk is expected to become a failure.
     public private(set) var deadline: Timestamp?
-    /// True if the finding reports that something could not be observed.
+    /// True if the finding reports that the state of a part of the cluster is unknown.
     package private(set) var reportsMissingObservation = false
 
     private init(
@@ -61,15 +61,15 @@ public struct HealthFinding: Hashable, Sendable {
         self.init(severity, id: check.rawValue, problem, evidence: evidence, remedies: remedies)
     }
 
-    /// Creates a finding about a part of the cluster that was not observed, for example because a request timed out.
+    /// Creates a finding about a part of the cluster whose state is unknown, for example because a request timed out.
     ///
-    /// A missing observation does not show that anything has failed (decision 0504). The finding is therefore never an
+    /// An unknown state does not show that anything has failed (decision 0504). The finding is therefore never an
     /// error, causes at most the verdict `unverified`, and omits every remedy that discards data.
     init(unverified check: HealthCheck, _ problem: String, reason: String, remedies: [Remedy]) {
         self.init(unverifiedID: check.rawValue, problem, reason: reason, remedies: remedies)
     }
 
-    /// Creates a finding about the progress of a partition or a group that was not observed.
+    /// Creates a finding about a partition or a group whose progress is unknown.
     package init(
         unverifiedProgress check: ProgressCheck, _ problem: String, reason: String,
         remedies: [Remedy]

@@ -147,7 +147,7 @@ extension Remedy {
     package static let repeatWithLongerTimeout = keepingData(
         "if the network or a machine is slow, repeat the check with a higher --timeout-ms")
 
-    /// Returns the remedy for an observation that is missing for the given reason.
+    /// Returns the remedy for a part of the cluster that could not be inspected for the given reason.
     static func repeatCheck(after reason: String) -> Remedy {
         FailureEvidence(reason) == .timeout
             ? .repeatWithLongerTimeout

@@ -59,8 +59,8 @@ package struct ClusterObservations: Sendable {
         }
     }
 
-    /// The brokers for which evidence exists that they do not respond to clients. A timeout of the observer's request
-    /// counts only if the controller confirms the failure.
+    /// The brokers that are known not to respond to clients. A timeout of the observer's request counts only if the
+    /// controller confirms the failure.
     package var unresponsiveBrokers: Set<BrokerID> {
         let failed = brokers.filter { broker in
             switch broker.reachability {

@@ -49,8 +49,8 @@ package struct QuorumObservation: Sendable {
     /// The time without a fetch after which a replica is considered absent. A running replica fetches at least every
     /// 500 ms.
     package static let fetchTimeout = Duration.milliseconds(1_500)
-    /// The time without a fetch after which the leader's view counts as evidence that a node has stopped working. A
-    /// node on an overloaded machine can exceed `fetchTimeout` although it works.
+    /// If the leader has received no fetch from a node for this time, the node counts as having stopped working. A node
+    /// on an overloaded machine can exceed `fetchTimeout` although it works.
     private static let silenceMax = Duration.seconds(5)
     /// How long a fetching voter may stay behind the high watermark before it no longer counts as active.
     private static let lagTimeout = Duration.seconds(5)

@@ -10,7 +10,7 @@ struct MigrationObserver: Sendable {
     /// The state of the cluster at one time.
     struct Observation: Sendable {
         let snapshot: ClusterSnapshot
-        /// The voters that have caught up with the quorum leader since the observation began.
+        /// The voters that have caught up with the quorum leader since the first request of this check.
         let caughtUpVoters: Set<BrokerID>
         let implementations: [BrokerID: NodeImplementation]
     }
@@ -50,7 +50,7 @@ struct MigrationObserver: Sendable {
 
     /// Returns the cluster's current state.
     ///
-    /// - Parameter identifiesNodes: False to omit the requests for the nodes' implementations.
+    /// - Parameter identifiesNodes: False to omit the requests that determine whether each node runs Martlet or Kafka.
     func observe(identifiesNodes: Bool = true) async throws(Failure) -> Observation {
         let first = try Self.snapshot(await probe.run(isQuick: true))
         let caughtUp = await caughtUpVoters(since: first)

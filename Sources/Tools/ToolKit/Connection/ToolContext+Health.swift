@@ -71,7 +71,7 @@ extension ToolContext {
         do {
             try await diagnosticAdmin(configuration, arguments).close()
         } catch {
-            // The probe waits longer for a slow server than this connection attempt does.
+            // Ignore the error if the probe has succeeded, because the probe waits longer for a slow server.
             guard case .snapshot(let snapshot) = await inspected else { throw error }
             return snapshot
         }
