@@ -28,7 +28,7 @@ class GuardedRollback(InteropTest):
         node.restart_as(MARTLET)
         self.write_transactions("second")
         self.write_transactions("third")
-        # The coordinator writes a marker after it has responded.
+        # The coordinator writes the transaction markers after it has responded.
         wait_until("the last marker", lambda: self.fetch()["LastStableOffset"] == 12)
         expected = self.state()
         self.assertEqual([len(expected[key]) for key in ("epochs", "producers", "aborted")], [2, 3, 3])

@@ -85,7 +85,7 @@ def simulator_folders():
 def binary_inputs(table, folders=()):
     """Returns the inputs of a part that tests the release binary with the Python modules in `folders`.
 
-    Such tests read many kinds of files, so the inputs are all files except those that are known to be irrelevant.
+    Such tests read many kinds of files, so every file is an input unless it is known to be irrelevant.
     """
     all_folders = {*SUITES, *(str(module.parent) for module in table.modules.values())}
     excluded = [f"{folder}/test_*.py" for folder in sorted(all_folders - set(folders))]

@@ -23,7 +23,7 @@ final class MetricsServer: Sendable {
 
     /// The providers of the response bodies. The server calls them on its loop.
     struct ResponseProviders: Sendable {
-        /// Returns nil if the node serves its clients, or else the reason why it does not.
+        /// Returns nil if the node serves its clients, and otherwise the reason why the node does not serve them.
         let readinessProblem: @Sendable (Instant) -> String?
         let catchUp: ReplicaCatchUpCheck
         /// Returns the reason why the node needs a restart, or nil if it is healthy or will recover by itself.

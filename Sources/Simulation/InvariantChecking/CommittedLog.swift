@@ -74,7 +74,7 @@ struct CommittedLog {
         records?.forget(from: keptEnd)
     }
 
-    /// Like `forget`, but the discarded records no longer permit the compaction of earlier records with their keys.
+    /// Like `forget`, but a discarded record no longer allows compaction to remove earlier records with the same key.
     mutating func rewind(to offset: Offset) {
         forget(from: offset)
         records = records?.withoutForgottenKeys

@@ -28,7 +28,8 @@ struct CommittedRecords {
         records.removeSubrange(firstIndex(from: offset)...)
     }
 
-    /// The same records, of which only those that a remaining record overwrites may be removed.
+    /// A copy that ignores the records that `forget` has discarded. In this copy, compaction may remove a record only
+    /// if a remaining record has overwritten it.
     var withoutForgottenKeys: CommittedRecords {
         var result = CommittedRecords()
         result.append(records)

@@ -53,7 +53,7 @@ extension PartitionInvariants {
     ) {
         guard !exempted.contains(leader) else { return }
         let inSyncEnd = track.replicatedEnds[leader] ?? .zero
-        // A reassignment or the deletion of the topic may have removed the log with which the replica has followed.
+        // A reassignment or the deletion of the topic may have removed the log that the replica had as a follower.
         let hasSameLog = !track.removedReplicas.contains(leader) && track.deletedAtEpoch == nil
         let replicatedEnd = max(inSyncEnd, hasSameLog ? track.followedEnds[leader] ?? .zero : .zero)
         // Outside the ISR, a follower does not receive the records that the leader has already compacted. Only the

@@ -31,7 +31,8 @@ public struct BucketOwner: Hashable, Sendable {
     public static let tokensConfigName = "remote.log.storage.owner.tokens"
     /// The broker setting that forbids all changes of the bucket.
     public static let readOnlyConfigName = "remote.log.storage.read.only"
-    /// The broker setting that lets a cluster take the prefix over by itself if the owner does not reject its claim.
+    /// The broker setting that lets a cluster take the prefix over automatically if the owner does not reject its
+    /// claim.
     public static let automaticTakeOverConfigName = "remote.log.storage.auto.take.over.enable"
     /// The maximum size of the owner object in bytes.
     public static let sizeMax = 256 << 10

@@ -39,7 +39,7 @@ struct AcknowledgementTimer: Equatable, Sendable {
         roundStart = isBehind ? now : nil
     }
 
-    /// True if no round is in progress, and every finished round has been read.
+    /// True if no round is in progress, and the latency of every finished round has been read.
     var isIdle: Bool { roundStart == nil && count == 0 }
 
     /// True if the next reading is a new measurement.

@@ -17,8 +17,8 @@ public struct LogRebuild: Sendable {
     /// follower pauses for the same time after a failed fetch (`replica.fetch.backoff.ms`).
     static let unreplicatedTimeMax = Duration.seconds(1)
     static let backoff = Duration.seconds(1)
-    /// The limit is longer than the leader's wait for an abandoned copy, so that repeated failures cannot prevent the
-    /// removal of tombstones for ever.
+    /// The maximum backoff. It is longer than the time for which the leader retains its tombstones for an abandoned
+    /// copy, so that repeated failures cannot prevent the removal of tombstones forever.
     static let backoffMax = Duration.seconds(1_800)
 
     /// The reason why no replacement is being built.
@@ -48,7 +48,7 @@ public struct LogRebuild: Sendable {
     /// The highest high watermark that the leader has returned in this leader epoch.
     private var leaderHighWatermark: Offset?
     private var isOutsideISR: Bool
-    /// The delay, or nil if no fetch has been delayed yet.
+    /// The period in which the follower delays its fetches, or nil if no fetch has been delayed yet.
     private var delay: Delay?
     private var failures = 0
     private var retryAt = Instant.zero

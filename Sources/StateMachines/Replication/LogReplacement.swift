@@ -91,7 +91,8 @@ public struct LogReplacement: Equatable, Sendable {
     }
 
     /// Extends the leader section to `end`, because the follower's own records below `end` must be replaced too.
-    /// Returns false if the leader has already been released. The caller must then discard the replacement.
+    /// Returns false if the leader has already been informed that the leader section is complete. The caller must then
+    /// discard the replacement.
     public mutating func extendLeaderSection(to end: Offset) -> Bool {
         guard end > leaderSectionEnd else { return true }
         guard phase != .released else { return false }

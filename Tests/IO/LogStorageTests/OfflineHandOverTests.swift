@@ -10,7 +10,7 @@ import Testing
 @testable import LogStorage
 
 /// A node with the log directories `/a` and `/b`, whose process was killed. Each directory has one log with two leader
-/// epochs, of which only the first is in the log's checkpoint.
+/// epochs, but the log's checkpoint has only the first epoch.
 private struct KilledNode {
     static let topicID = TopicID(UUID(high: 3, low: 4))
     static let firstSegment = "00000000000000000000.log"

@@ -49,7 +49,7 @@ struct TieredLogTests {
         #expect(test.log.logStartOffset == 1)
     }
 
-    /// KAFKA-20609.
+    /// Apache Kafka 4.3 keeps such a segment on disk (KAFKA-20609).
     @Test func `local retention uses the modification time of a segment with a future timestamp`()
         throws
     {

@@ -1,4 +1,4 @@
-"""The signals that tell an operator or an orchestrator when the next node may stop."""
+"""Tests the checks that show an operator or an orchestrator when the next node may stop."""
 
 import time
 import unittest

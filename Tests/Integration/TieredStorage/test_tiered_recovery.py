@@ -81,7 +81,7 @@ class AutomaticTakeOver(BucketTestCase):
     def test_deletions_resume_after_a_reboot_without_a_command(self):
         self.cluster.create_tiered_topic("orders")
         self.node.kill()
-        # To a node, a copy of its directory has the same effect as a reboot.
+        # A node cannot distinguish a start on a copy of its directory from a reboot.
         shutil.copytree(shutil.move(self.data, self.data + ".former"), self.data)
         self.start()
         self.cluster.delete_records("orders", 26)
@@ -120,7 +120,7 @@ class AutomaticTakeOver(BucketTestCase):
 
 
 class Ownership(BucketTestCase):
-    """The protection of an original that is down, which needs a cluster that does not take over by itself."""
+    """Tests the protection of an original cluster that is down. That protection needs automatic take-over disabled."""
 
     def new_cluster(self, **settings):
         return super().new_cluster(remote_log_storage_auto_take_over_enable="false", **settings)

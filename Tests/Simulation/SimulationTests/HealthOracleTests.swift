@@ -36,8 +36,8 @@ struct HealthOracleTests {
         #expect(HealthOracle(watching: [], on: cluster).checkRecovery())
     }
 
-    /// The leader syncs records that no follower fetches, and then loses its last batch. It still has the longest log,
-    /// so it leads again and reports the loss.
+    /// The leader syncs records that no follower fetches, and then loses its last batch. That broker still has the
+    /// longest log, so it leads again and reports the loss.
     @Test(arguments: [true, false])
     func `a lost-records finding is expected only if the checker has seen the loss`(
         isLossKnown: Bool

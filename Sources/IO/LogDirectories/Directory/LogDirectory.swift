@@ -115,7 +115,8 @@ public final class LogDirectory: Sendable {
         public var ignored: [String] = []
         /// The sorted names of the regular files in the log directory.
         public var files: [String] = []
-        /// True if the directory has a guard or a journal. Every Martlet version that creates them writes manifests.
+        /// True if the directory has a guard or a journal. Every Martlet version that creates a guard or a journal also
+        /// writes manifests.
         var wasUsedByMartlet = false
         /// The clean shutdown marker with its broker epoch, or nil after an unclean shutdown.
         public var cleanShutdown: CleanShutdownFile.Marker?
@@ -207,7 +208,7 @@ public final class LogDirectory: Sendable {
     /// Reads everything needed to open the logs, and removes the clean shutdown marker so that a later crash is
     /// detected.
     ///
-    /// - Parameter prepare: Runs after the reading, while the marker still exists.
+    /// - Parameter prepare: Runs after the directory has been read, while the clean shutdown marker still exists.
     public func takeContents(after prepare: () throws(LogError) -> Void = {}) throws(LogError)
         -> Contents
     {

@@ -5,7 +5,8 @@ extension LogDirectory {
     /// Returns true if Apache Kafka may start on this directory.
     public func isReadyForKafka() throws(LogError) -> Bool {
         guard !kafkaGuard.exists else { return false }
-        // Earlier Martlet versions created no guard. Only the clean shutdown marker shows that they have stopped.
+        // Earlier Martlet versions created no guard. Only the clean shutdown marker shows that such a version has
+        // stopped cleanly.
         if JournalFile.isHidden(in: path, on: fileSystem), try cleanShutdown() == nil {
             return false
         }

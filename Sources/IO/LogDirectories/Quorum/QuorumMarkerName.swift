@@ -2,8 +2,8 @@ public import Ports
 
 /// The names of the empty files that restrict a controller's part in elections. Apache Kafka ignores these files.
 ///
-/// A marker whose loss would let the controller vote is not a hidden file, because `cp -a old/* new/` skips the hidden
-/// files of a log directory.
+/// If the loss of a marker file would let the controller vote, that file is not hidden, because `cp -a old/* new/`
+/// skips the hidden files of a log directory.
 public enum QuorumMarkerName {
     /// The controller is known to have lost metadata records, and has not caught up with a leader yet.
     public static let dataLoss = "martlet_forgotten"

@@ -2,7 +2,7 @@ public import Model
 
 /// A reason why a log directory is not ready for Apache Kafka, and therefore keeps its guard (decision 0508).
 public enum HandOverObstacle: Hashable, Sendable, CustomStringConvertible {
-    /// The log may lack acknowledged records at its end. Kafka would not know that.
+    /// The log may lack acknowledged records at its end. Kafka would not detect that loss.
     case incompleteLog(TopicPartition)
     /// The log has corrupt batches or has lost segments. Kafka would truncate the log there, or skip the records.
     case damagedLog(TopicPartition)

@@ -18,7 +18,7 @@ extension LogDirectory {
         var obstacles = known
         for (name, logPath) in try Self.logs(in: path, on: fileSystem) {
             if logPath == path(of: name) {
-                // Martlet never changes a log in a message format that it does not support.
+                // A log in an unsupported message format is no obstacle, because Martlet never changes such a log.
                 guard !closedLogs.contains(name),
                     try !ReadOnlyLog(in: logPath, on: fileSystem).usesLegacyFormat()
                 else { continue }

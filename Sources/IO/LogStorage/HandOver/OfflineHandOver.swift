@@ -121,7 +121,7 @@ public struct OfflineHandOver {
         let unpromoted = orphans.filter { directory.fileSystem.exists($0.path) }
         try setAside(closing.unusableLogs + unpromoted, in: directory)
         try closing.writeCheckpoints()
-        // A deleted log may be the only readable copy of a log that has moved to a failed disk.
+        // If a log has moved to a disk that has since failed, its deleted original may be the only readable copy.
         if areAllDirectoriesReadable {
             try removeDeletedLogs(own.deleted, on: directory.fileSystem)
         }

@@ -8,13 +8,13 @@ internal import Records
 //
 // When a sync fails, Linux keeps the pages in the page cache and marks them clean. After a restart without a reboot,
 // reads return these pages, and a sync succeeds without writing them. Recovery cannot know whether a sync has failed.
-// It therefore writes again all bytes that no earlier sync is known to have covered, and the log's first flush syncs
-// them.
+// Recovery therefore rewrites all bytes that no earlier sync is known to have covered, and the log's first flush syncs
+// these bytes.
 
-/// The writer that writes a segment's valid batches above the log's proven end back to their positions.
+/// The writer that rewrites a segment's valid batches in place, if they are above the log's last known sync.
 ///
-/// It writes the same bytes that the `LogScanner` has verified. A second read could return other bytes, because the
-/// kernel may evict a clean page at any time.
+/// The writer writes the same bytes that the `LogScanner` has verified. A second read could return other bytes, because
+/// the kernel may evict a clean page at any time.
 struct BatchRewriter {
     private let file: any File
     private let provenEnd: Offset

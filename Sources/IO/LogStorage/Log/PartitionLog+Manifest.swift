@@ -162,7 +162,7 @@ extension PartitionLog {
     public func setNeedsRebuild(_ needsRebuild: Bool) throws(LogError) {
         guard self.needsRebuild != needsRebuild else { return }
         local.manifest.edit { $0.needsRebuild = needsRebuild }
-        // If the write has to wait, the manifest write that permits the offset gap includes this value.
+        // If this write is postponed, the value still becomes durable with the write that records the offset gap.
         if isOnDisk { try local.storeManifestIfPossible(by: .now) }
     }
 

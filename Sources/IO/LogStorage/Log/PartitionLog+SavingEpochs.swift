@@ -22,7 +22,7 @@ extension PartitionLog {
             return try append(replicated: bytes, now: now)
         }
         try ensureFilesExist()
-        // A power failure must not restore truncated batches after the file has lost their epochs.
+        // Sync a truncation first. A power failure could otherwise restore batches whose epochs the new file lacks.
         if isTruncationUnsynced { try complete(prepareFlush()) }
         // If the append fails, the file differs from the cache, and the next append must replace the file again.
         flushState.epochsChanged += 1

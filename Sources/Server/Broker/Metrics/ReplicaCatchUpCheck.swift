@@ -7,8 +7,8 @@ internal import RequestDispatch
 internal import ServerCore
 internal import Synchronization
 
-/// The last condition of `/ready`: no other broker must wait for this broker's replicas before it can stop
-/// (decision 0505).
+/// The last condition of `/ready`: this broker's replicas have caught up, so that they keep no other broker from being
+/// safe to stop (decision 0505).
 ///
 /// The check applies only until it has passed once. A broker that falls behind later still serves its clients, and all
 /// brokers can fall behind at the same time.

@@ -9,7 +9,7 @@ package final class CheckpointOffsetCollector {
         var offsets: Offsets = [:]
         /// Directories in which a log could not be closed.
         var failed: Set<DirectoryID> = []
-        /// The closed logs that keep each directory from being ready for Apache Kafka.
+        /// For each directory, the closed logs that prevent its hand-over to Apache Kafka.
         var obstacles: [DirectoryID: [HandOverObstacle]] = [:]
     }
 

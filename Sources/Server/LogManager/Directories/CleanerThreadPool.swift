@@ -5,7 +5,7 @@ internal import Synchronization
 /// The threads of one log directory that compact, scrub and repair logs (`log.cleaner.threads`, decision 0510).
 /// A thread starts on its first use. Usable from any thread.
 ///
-/// The pool runs the steps of different logs in parallel, and keeps two orders:
+/// The pool runs the steps of different logs in parallel, and gives two ordering guarantees:
 ///
 /// - The steps of one log run in order, even if the number of threads changes. An aborted job therefore removes its
 ///   `.cleaned` files before the next job creates files with the same names.

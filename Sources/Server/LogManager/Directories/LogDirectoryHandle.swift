@@ -38,7 +38,8 @@ package final class LogDirectoryHandle: Sendable {
     private let storedReserve = Mutex<DiskReserve?>(nil)
     private let isSyncDue = Atomic<Bool>(false)
 
-    /// - Parameter makeCleanerThread: Creates a cleaner thread. If it is nil, the background thread does that work.
+    /// - Parameter makeCleanerThread: Creates a cleaner thread. If this parameter is nil, the background thread also
+    ///   runs the compactions, scrubs and repairs.
     init(
         id: DirectoryID, path: String, flusher: any Flusher, background: any Flusher,
         journal: Journal? = nil, makeCleanerThread: (@Sendable () -> any Flusher)? = nil
@@ -242,7 +243,8 @@ package final class LogDirectoryHandle: Sendable {
         } catch {
             guard error.isNoSpace else { throw error }
             if markFull() { node.log.error("diskFull", ["directory": path, "cause": error]) }
-            // The manifests will name this journal, so the next startup would treat a missing file as a loss.
+            // Create the file even on a full disk. The manifests will refer to this journal, so the next startup would
+            // treat a missing file as data loss.
             guard try !JournalFile.hasHeader(in: path, on: node.world.fileSystem) else { return }
             try withReserve { () throws(LogError) in try emptyClosedJournal(node) }
         }

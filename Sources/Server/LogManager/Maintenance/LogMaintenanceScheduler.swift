@@ -362,7 +362,8 @@ package final class LogMaintenanceScheduler {
                         for (kind, rows) in files { try open.directory.write(kind, rows) }
                     }
                     guard !result.failed.contains(id) else { return }
-                    // A journal that a full disk has kept closed still has the entries of the previous process.
+                    // If a full disk has prevented opening the journal, the journal still has the previous process's
+                    // entries.
                     try open.handle.emptyClosedJournal(node)
                     try onDisk { () throws(FileError) in
                         try open.directory.markCleanShutdown(brokerEpoch: epoch)
@@ -390,7 +391,7 @@ package final class LogMaintenanceScheduler {
 }
 
 extension Log {
-    /// Logs that a clean shutdown has left a directory that Apache Kafka rejects.
+    /// Logs a warning that a directory keeps its guard after a clean shutdown, so that Apache Kafka cannot start on it.
     fileprivate func guardKept(in directory: String, _ obstacles: [HandOverObstacle]) {
         warn(
             "guardKept",

@@ -17,8 +17,8 @@ struct InterruptedSwaps {
     let areAllDirectoriesOnline: Bool
     let now: Timestamp
 
-    /// Makes each future log that has no current log the partition's current log. Without a proof of its completeness,
-    /// a future log waits while a log directory is offline, because the current log may be there.
+    /// Makes each future log that has no current log the partition's current log. A future log that is not known to be
+    /// complete is not promoted while a log directory is offline, because the current log may be in that directory.
     func promoteFutureLogs(_ contents: inout Contents) throws(FileError) {
         let deleted = Set(contents.values.flatMap(\.deleted).map(Self.nameWithoutSuffix))
         let deletedPartitions = Set(deleted.map(Self.partitionName))
@@ -32,7 +32,7 @@ struct InterruptedSwaps {
             + futures.filter { areAllDirectoriesOnline && !isComplete($0.path) }
         var present = Set(contents.values.flatMap { $0.logs.map(\.partition) })
         for (directory, name, path) in futures where present.insert(name).inserted {
-            // A log that the broker has deleted itself is not lost.
+            // The current log counts as lost only if the broker itself has not deleted that log.
             if !deletedPartitions.contains(Self.partitionName(Self.nameWithoutSuffix(path))) {
                 try markAsIncomplete(name, at: path)
             }

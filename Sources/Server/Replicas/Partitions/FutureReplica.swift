@@ -20,7 +20,8 @@ internal import Telemetry
 /// The partition blocks appends between the last chunk and the swap. Producers wait, and fetchers retry. If the target
 /// directory fills up, the copy is deleted so that it does not block other writes to that directory.
 ///
-/// A resync and a rebuild also use a future replica. They fetch the first section of the copy from the leader.
+/// A resync and a rebuild also use a future replica. In these cases, the first section of the copy is fetched from the
+/// leader.
 package final class FutureReplica {
     /// The chunk size in bytes. The swap starts only when the copy lags by at most this much.
     static let chunkBytesMax = 1 << 20

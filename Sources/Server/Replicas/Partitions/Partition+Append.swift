@@ -42,7 +42,7 @@ extension Partition {
         guard part.isFromCoordinator || replicaManager.descriptors.mayOpenFiles() else {
             return .rejected(.failure(.kafkaStorageError, "The broker has too many open files."))
         }
-        // A producer's batch arrives here only after it has waited for its request's timeout. The error is retriable.
+        // A producer's batch reaches a blocked log only after its request has timed out. The error is retriable.
         guard !areAppendsBlocked else { return .rejected(.failure(.notLeaderOrFollower)) }
         if acknowledgement == .all, leader?.hasEnoughInSync == false, let leader {
             return .rejected(
@@ -149,9 +149,10 @@ extension Partition {
 
     /// Appends a validated batch.
     ///
-    /// A new producer needs memory, but the batches of known producers must not pay for a second look-up in the
-    /// producer table. This method therefore looks for a new producer only if the sequence number is 0. The log rejects
-    /// a new producer with any other sequence number, and the batch gets a second attempt with `isProducerAdmitted`.
+    /// The state of a new producer counts against a memory limit, but the batches of known producers must not need a
+    /// second lookup in the producer table. This method therefore checks for a new producer only if the sequence number
+    /// is 0. The log rejects a new producer with any other sequence number, and this method then retries the append
+    /// with `isProducerAdmitted`.
     private func append(
         _ batch: RecordBatchView, of part: PartitionProduceRequest, epoch: LeaderEpoch,
         isProducerAdmitted: Bool = false

@@ -34,8 +34,8 @@ extension Partition {
         rebuilder?.leaderResponded(highWatermark: leaderHighWatermark)
     }
 
-    /// Returns the end of the last batch in `records` before or in which a tombstone or a transaction marker may be
-    /// missing. Returns nil if there is no such batch.
+    /// Returns the end of the last batch in `records` that follows or contains an offset gap, because a tombstone or a
+    /// transaction marker may be missing in that gap. Returns nil if there is no such batch.
     private func endOfMissedRecords(in records: SharedBytes, leaderHighWatermark: Offset)
         throws(LogError) -> Offset?
     {
@@ -63,7 +63,8 @@ extension Partition {
             below: isMirrored ? leaderHighWatermark : Offset(.max))
     }
 
-    /// Continues the rebuild of a marked log in a new leader epoch. Call this method before the first fetch.
+    /// Continues the rebuild in a new leader epoch if the log has `needsRebuild` set. Call this method before the first
+    /// fetch.
     func resumeRebuild() {
         guard log.needsRebuild else { return }
         rebuilder = ReplicaRebuilder(

@@ -224,8 +224,8 @@ extension Partition {
         reportLostRecords(.missingFiles, offsets: offsets) {}
     }
 
-    /// Clears the loss of a replica that becomes the leader. If the log's journal was lost, the manifest is the only
-    /// evidence that records may be missing. The loss is then cleared only after its report is durable.
+    /// Clears the recorded data loss of a replica that becomes the leader. If the log's journal was lost, the manifest
+    /// is the only evidence that records may be missing. The loss is then cleared only after its report is durable.
     func reportAndClearLoss() {
         guard log.loss?.isJournalLost == true else { return clearLoss() }
         let epoch = assigned.leaderEpoch

@@ -21,10 +21,10 @@ extension Partition {
             {
                 try Self.renameDurably(moved.log.directory, to: path, on: fileSystem)
             }
-            // The shared unique ID proves to a startup that the future log is complete.
+            // The old log gets the future log's unique ID, from which a startup knows that the future log is complete.
             return try log.renameForReplacement(moved.log.manifestHead.logID.uuid)
         } catch {
-            // If only the last sync has failed, the current log has lost its name, and a startup needs the future log.
+            // Keep the future log's name if the current log was already renamed, because a startup then needs it.
             if !log.isOnDisk || fileSystem.exists(log.directory) {
                 renameFutureLog(from: completePath(of: moved), to: moved.log.directory)
             }

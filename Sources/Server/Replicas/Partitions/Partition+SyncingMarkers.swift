@@ -5,9 +5,9 @@ internal import ServerCore
 /// The rule that a transaction marker is as durable as the transaction coordinator's log, even in a topic with
 /// `flush.before.ack=false` (decision 0494).
 ///
-/// The coordinator sends no marker again once it has recorded that the transaction is complete. If a power failure then
-/// removed the marker, the transaction would stay open in the partition. It would block `read_committed` consumers, and
-/// the producer's next commit marker would commit its aborted records.
+/// The coordinator never resends a marker once it has recorded that the transaction is complete. If a power failure
+/// then removed the marker, the transaction would stay open in the partition. It would block `read_committed`
+/// consumers, and the producer's next commit marker would commit its aborted records.
 extension Partition {
     /// True if this replica must sync its log before it acknowledges further records.
     var needsSyncBeforeAck: Bool {

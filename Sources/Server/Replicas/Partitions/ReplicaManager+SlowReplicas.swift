@@ -83,7 +83,7 @@ extension ReplicaManager {
         for partition in tracked {
             partition.isMeasured = false
             guard let latencies = partition.leader?.takeLatencies(now: now) else { continue }
-            // A replica that hangs causes no further event, so a partition with an unfinished round stays listed.
+            // A replica that hangs causes no further event, so keep the partition while a measurement is unfinished.
             trackLatencies(of: partition)
             for reading in latencies where reading.isCurrent && reading.replica != context.nodeID {
                 let total = totals[reading.replica] ?? (.zero, 0)
@@ -120,7 +120,7 @@ extension ReplicaManager {
 
     /// Returns the partition's replicas that are in a slow location. A replica that a reassignment is waiting for does
     /// not count, because the reassignment completes only when that replica is in the ISR. This broker does not count
-    /// if its leaderships have made it slow, because the next leader would become slow too.
+    /// if the load of its leaderships has made it slow, because the next leader would become slow too.
     private func slowReplicas(of partition: Partition, among slow: [SlowReplica]) -> [BrokerID] {
         guard let state = context.image.partition(partition.key) else { return [] }
         let isShrinking = state.removingReplicas.count > state.addingReplicas.count

@@ -23,13 +23,13 @@ extension RecordAppender {
                 + "Retry in sequence order.")
     }
 
-    /// Records the rejection of batches whose topics are unknown. Every shard records them, because the shard that will
-    /// own a partition depends on the topic's ID.
+    /// Records the rejection of batches whose topics are unknown. Every shard records these rejections, because the
+    /// shard that will own a partition depends on the topic's ID.
     package func recordRejections(of batches: [UnknownTopicBatch]) {
         for peer in peers {
             peer.runCoalesced { appender in
                 for rejected in batches {
-                    // The topic exists when a later batch receives this error, so the error must not deny that.
+                    // A later batch receives this error when the topic exists, so do not report an unknown topic.
                     _ = appender.replicaManager.retriableErrors.recordRejection(
                         of: rejected.batch, rejected.key, for: .notLeaderOrFollower, logEnd: .zero,
                         now: appender.context.loop.now)

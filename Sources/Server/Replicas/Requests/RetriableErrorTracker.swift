@@ -102,7 +102,7 @@ struct RetriableErrorTracker {
     /// Clears the producer's entry after one of its batches was appended, which shows that there is no sequence gap.
     mutating func recordAppend(_ key: Key) { remove(key) }
 
-    /// Empties the tracker if all entries have expired, so that appends no longer pay for a look-up.
+    /// Empties the tracker if all entries have expired, so that appends no longer need a lookup.
     mutating func removeAllIfExpired(now: Instant) {
         if let lastExpiry, lastExpiry <= now { self = RetriableErrorTracker() }
     }

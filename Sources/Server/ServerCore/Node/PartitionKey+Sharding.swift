@@ -8,7 +8,7 @@ extension PartitionKey {
     /// because the controller also assigns leaders by the partition number modulo a count.
     ///
     /// Brokers with the same number of shards compute the same index, so one shard of a leader can serve all partitions
-    /// of a follower's fetcher. No file and no request depends on the index.
+    /// of a follower's fetcher. The index appears in no file and in no request.
     func shardIndex(shardCount: Int) -> Int {
         // A request can contain a negative partition number.
         let (block, position) = UInt32(bitPattern: partition)

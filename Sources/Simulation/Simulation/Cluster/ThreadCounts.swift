@@ -2,9 +2,9 @@ internal import Model
 
 /// The numbers of data loops and cleaner threads of one simulated node.
 ///
-/// The numbers come from their own random stream, so they change no other choice of a seed. In half of the seeds, all
-/// nodes have the same number of loops, as in most real clusters. In the other seeds, each node chooses another number
-/// whenever it starts.
+/// The numbers come from their own random stream, so they do not affect the seed's other random choices. In half of the
+/// seeds, all nodes have the same number of loops, as in most real clusters. In the other seeds, each node chooses
+/// another number whenever it starts.
 struct ThreadCounts {
     /// The ranges of loop counts, from which a seed chooses uniformly. Small counts are frequent, because each loop
     /// adds timers and replica fetchers to the cost of a seed.

@@ -10,7 +10,7 @@ public struct ReplicaHealth: Hashable, Sendable {
         public var provenEnd: Offset
         /// The offset from which the log's records are unreliable. A follower truncates there and fetches again.
         public var refetchOffset: Offset?
-        /// True if the log's journal was missing or corrupt, so that the log may have reached beyond `provenEnd`.
+        /// True if the log's journal was missing or corrupt, so that the log may have lost records beyond `provenEnd`.
         public var isJournalLost: Bool
 
         public init(provenEnd: Offset, refetchOffset: Offset? = nil, isJournalLost: Bool = false) {

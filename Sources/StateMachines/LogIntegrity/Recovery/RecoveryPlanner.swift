@@ -17,8 +17,8 @@ public struct RecoveryPlanner: Sendable {
     /// The offset below which the indexes, the leader epochs and the producer state are durable.
     public let recoveryPoint: Offset
     /// The highest offset that a completed sync proves to have been durable. The checkpointed high watermark proves
-    /// nothing, because it passes unsynced records in a topic with `flush.before.ack=false`, in a follower that is
-    /// catching up, and in Apache Kafka.
+    /// nothing, because it can advance beyond unsynced records in a topic with `flush.before.ack=false`, in a follower
+    /// that is catching up, and in Apache Kafka.
     public let provenEnd: Offset
     /// The examination of each segment, in ascending order.
     public private(set) var examinations: [SegmentExamination] = []

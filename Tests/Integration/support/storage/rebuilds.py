@@ -103,7 +103,7 @@ class CompactedTopic:
         return sorted(map(os.path.basename, glob.glob(pattern)))
 
     def elect_follower(self):
-        """Stops the leader cleanly, which makes the follower lead once it is in the ISR."""
+        """Stops the leader cleanly, so that the follower becomes the leader once the follower is in the ISR."""
         self.wait_for(leader=1, isr={1, 2})
         self.leader.terminate(LIMIT)
         self.wait_for(leader=2, isr={2})
