@@ -86,6 +86,15 @@ private struct KilledNode {
     func futurePath(of partition: Int32, in directory: String) -> String {
         "\(directory)/\(LogDirectoryName.future(TopicPartition("orders", partition), UUID(high: 5, low: 6)))"
     }
+
+    /// Leaves the state between the two renames of a swap of `orders-0`. Returns the path of the old log.
+    func interruptSwap(to directory: String) throws -> String {
+        let name = LogDirectoryName.deleted(TopicPartition("orders", 0), UUID(high: 5, low: 6))
+        try disk.rename("/a/orders-0", to: futurePath(of: 0, in: directory))
+        try disk.createDirectory("/a/\(name)", withParents: false)
+        for path in ["/a", "/b"] { try disk.syncDirectory(path) }
+        return "/a/\(name)"
+    }
 }
 
 @Suite("The offline hand-over of log directories to Apache Kafka")
@@ -191,10 +200,45 @@ struct OfflineHandOverTests {
                 == (hasAllDirectories ? 0 : 1))
     }
 
-    @Test(arguments: [true, false])
-    func `the hand-over removes a deleted log only if all directories are readable`(
-        hasAllDirectories: Bool
+    @Test(arguments: ["/a", "/b"], [true, false])
+    func `the hand-over completes an interrupted swap, even if a directory is unreadable`(
+        destination: String, hasAllDirectories: Bool
     ) throws {
+        let node = try KilledNode()
+        let oldLog = try node.interruptSwap(to: destination)
+        #expect(node.handOver(hasAllDirectories: hasAllDirectories) == ["ready", "ready"])
+        #expect(node.disk.exists("\(destination)/orders-0") && !node.disk.exists(oldLog))
+        let highWatermarks = try OffsetCheckpoint(.highWatermark, in: destination, on: node.disk)
+            .read()
+        #expect(highWatermarks[TopicPartition("orders", 0)] == 2)
+    }
+
+    @Test func `the hand-over keeps the old log if it cannot complete the swap`() throws {
+        let node = try KilledNode()
+        let oldLog = try node.interruptSwap(to: "/b")
+        node.disk.fault = { _, path in path.hasPrefix("/b/orders-0") ? .failed : nil }
+        #expect(node.handOver() == ["ready", "failed"])
+        #expect(node.disk.exists(oldLog))
+    }
+
+    @Test
+    func `the hand-over removes an incomplete replacement, even if a directory is unreadable`()
+        throws
+    {
+        let node = try KilledNode()
+        let name = LogDirectoryName.deleted(TopicPartition("orders", 0), UUID(high: 5, low: 6))
+        try node.disk.createDirectory("/a/\(name)", withParents: false)
+        node.disk.write([], to: "/a/\(name)/partition.metadata")
+        #expect(node.handOver(hasAllDirectories: false) == ["ready", "ready"])
+        #expect(!node.disk.exists("/a/\(name)"))
+    }
+
+    @Test(arguments: [true, false])
+    func
+        `the hand-over removes a deleted log without a current log only if all directories are readable`(
+            hasAllDirectories: Bool
+        ) throws
+    {
         let node = try KilledNode()
         let path = "/a/\(LogDirectoryName.deleted(TopicPartition("old", 0), UUID(high: 5, low: 6)))"
         try node.disk.createDirectory(path, withParents: false)

@@ -4,8 +4,8 @@ internal import Ports
 /// The procedure that makes the log directories of a stopped node ready for Apache Kafka (decision 0508). It recovers
 /// the logs as a startup does, and closes them as a clean shutdown does. All methods block on disk I/O.
 ///
-///     create the guards ─▶ replay the journals ─▶ recover and close the logs ─▶ write the checkpoints
-///         ─▶ empty the journal ─▶ remove the guard
+///     create the guards ─▶ replay the journals ─▶ complete interrupted swaps ─▶ recover and close the logs
+///         ─▶ write the checkpoints ─▶ empty the journal ─▶ remove the guard
 ///
 /// A failure affects only its own directory, and the procedure can be repeated after a crash at any step. It changes
 /// nothing in a directory that is already ready. It never writes the clean shutdown marker, so that the controller
@@ -58,6 +58,10 @@ public struct OfflineHandOver {
         forEachPendingDirectory { run, directory, id throws(LogError) in
             try run.replayJournal(of: directory, id)
         }
+        // All swaps must be complete before any directory removes an old log, which is the proof of its swap.
+        forEachPendingDirectory { run, directory, _ throws(LogError) in
+            try run.completeSwaps(in: directory)
+        }
         forEachPendingDirectory { run, directory, _ throws(LogError) in
             run.outcomes[directory.path] = try run.handOver(directory)
         }
@@ -97,6 +101,23 @@ public struct OfflineHandOver {
         if journal.isReplayed { replayedJournals.insert(id) }
     }
 
+    /// Makes each future log that has no current log the partition's current log, if an old log proves that the future
+    /// log is complete.
+    private mutating func completeSwaps(in directory: LogDirectory) throws(LogError) {
+        let evidence = SwapEvidence(in: contents.values)
+        let complete = (contents[directory.path]?.futures ?? []).filter {
+            evidence.isComplete(futureLogAt: $0.path)
+        }
+        for (name, path) in complete
+        where !directory.hasCurrentLog(of: name, among: Array(contents.keys)) {
+            let fileSystem = directory.fileSystem
+            let target = try PartitionLog.rename(path, to: name.description, on: fileSystem)
+            try syncing { () throws(FileError) in try fileSystem.syncDirectory(directory.path) }
+            let all = Array(contents.values)
+            contents[directory.path]?.recordPromotion(of: name, from: path, to: target, among: all)
+        }
+    }
+
     private func handOver(_ directory: LogDirectory) throws(LogError) -> Outcome {
         guard let own = contents[directory.path], let journal = journals[directory.path] else {
             preconditionFailure("a directory without a result must have replayed its journal")
@@ -121,10 +142,9 @@ public struct OfflineHandOver {
         let unpromoted = orphans.filter { directory.fileSystem.exists($0.path) }
         try setAside(closing.unusableLogs + unpromoted, in: directory)
         try closing.writeCheckpoints()
-        // If a log has moved to a disk that has since failed, its deleted original may be the only readable copy.
-        if areAllDirectoriesReadable {
-            try removeDeletedLogs(own.deleted, on: directory.fileSystem)
-        }
+        let removable = SwapEvidence(in: contents.values)
+            .removable(own.deleted, areAllDirectoriesReadable: areAllDirectoriesReadable)
+        try removeDeletedLogs(removable, on: directory.fileSystem)
         try JournalFile.releaseAllGroups(
             in: directory.path, salt: UInt32(truncatingIfNeeded: random()), on: directory.fileSystem
         )

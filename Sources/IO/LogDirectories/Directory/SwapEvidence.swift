@@ -1,0 +1,69 @@
+public import Model
+
+/// The conclusions that the names in a node's readable log directories permit about interrupted swaps (decision 0024).
+/// A broker's startup and the offline hand-over both use these conclusions.
+///
+/// A swap gives the old log the `-delete` suffix and the unique ID of the future log, and then renames the future log.
+/// Such an old log therefore proves that the future log is complete.
+public struct SwapEvidence {
+    private let deletedLogs: Set<Substring>
+    private let deletedPartitions: Set<Substring>
+    private let currentPartitions: Set<Substring>
+
+    public init(in contents: some Collection<LogDirectory.Contents>) {
+        deletedLogs = Set(contents.flatMap(\.deleted).map(Self.nameWithoutSuffix))
+        deletedPartitions = Set(deletedLogs.map(Self.partitionName))
+        currentPartitions = Set(contents.flatMap { $0.logs.map { $0.partition.description[...] } })
+    }
+
+    /// Returns true if an old log proves that the future log at `path` is complete.
+    public func isComplete(futureLogAt path: String) -> Bool {
+        deletedLogs.contains(Self.nameWithoutSuffix(path))
+    }
+
+    /// Returns true if the partition of the future log at `path` has a deleted log.
+    public func hasDeletedLog(forLogAt path: String) -> Bool {
+        deletedPartitions.contains(Self.partitionName(Self.nameWithoutSuffix(path)))
+    }
+
+    /// Returns the paths in `deleted` whose files can be removed. While a log directory is unreadable, an old log stays
+    /// unless its partition has a current log, because the replacement may be on the failed disk.
+    public func removable(_ deleted: [String], areAllDirectoriesReadable: Bool) -> [String] {
+        guard !areAllDirectoriesReadable else { return deleted }
+        return deleted.filter {
+            currentPartitions.contains(Self.partitionName(Self.nameWithoutSuffix($0)))
+        }
+    }
+
+    /// Returns `<topic>-<n>.<unique ID>` for the path of a future log or a deleted log.
+    private static func nameWithoutSuffix(_ path: String) -> Substring {
+        let name = path.split(separator: "/").last ?? ""
+        return name[..<(name.lastIndex(of: "-") ?? name.endIndex)]
+    }
+
+    /// Returns `<topic>-<n>` for a result of `nameWithoutSuffix`.
+    private static func partitionName(_ name: Substring) -> Substring {
+        name[..<(name.lastIndex(of: ".") ?? name.endIndex)]
+    }
+}
+
+extension LogDirectory.Contents {
+    /// Records that the future log at `path` has been renamed to `target`, and is now the partition's current log.
+    ///
+    /// - Parameter all: The contents of all readable log directories.
+    public mutating func recordPromotion(
+        of name: TopicPartition, from path: String, to target: String, among all: [Self]
+    ) {
+        logs.append((name, target))
+        // The old directory's checkpoint entries also apply to the copy.
+        func row(_ rows: KeyPath<Self, [TopicPartition: Offset]>) -> Offset? {
+            all.compactMap { $0[keyPath: rows][name] }.max()
+        }
+        recoveryPoints[name] = row(\.recoveryPoints)
+        logStarts[name] = row(\.logStarts)
+        highWatermarks[name] = row(\.highWatermarks)
+        // The cleaner offset is omitted, because a copy of the leader's log can have records to compact below it.
+        cleanerOffsets[name] = nil
+        futures.removeAll { $0.path == path }
+    }
+}
