@@ -174,6 +174,38 @@ struct OfflineHandOverTests {
         #expect(!node.disk.exists("/a/\(CleanShutdownFile.name)"))
     }
 
+    enum Loss: CaseIterable { case segment, log, sourceOfFutureLog }
+
+    @Test(arguments: Loss.allCases)
+    func
+        `an accepted loss withdraws the broker's registration, even after a power loss at any step`(
+            loss: Loss
+        ) throws
+    {
+        let proofs = [CleanShutdownFile.name, LogDirectory.registrationFileName].map { "/a/\($0)" }
+        for steps in 0... {
+            let node = try KilledNode()
+            switch loss {
+            case .segment: try node.disk.remove("/a/orders-0/\(KilledNode.firstSegment)")
+            case .log: try node.disk.removeTree("/a/orders-0")
+            case .sourceOfFutureLog:
+                try node.disk.rename("/a/orders-0", to: node.futurePath(of: 0, in: "/a"))
+            }
+            if loss == .segment { try node.disk.syncDirectory("/a/orders-0") }
+            node.disk.write(Array("5 journal\n".utf8), to: proofs[1])
+            try node.disk.sync(.file(proofs[1]))
+            try node.directories[0].directory.markCleanShutdown(brokerEpoch: 5)
+            node.disk.stepsUntilCrash = steps
+            let isFinished = node.handOver(acceptsLoss: true).first == "ready"
+            node.disk.stepsUntilCrash = .max
+            node.disk.crash()
+            node.handOver(acceptsLoss: true)
+            try #require(!node.isGuarded("/a"), "\(steps) steps")
+            try #require(proofs.filter(node.disk.exists) == [], "\(steps) steps")
+            if isFinished { break }
+        }
+    }
+
     @Test func `the hand-over deletes a future log whose current log exists`() throws {
         let node = try KilledNode()
         try node.disk.createDirectory(node.futurePath(of: 1, in: "/a"), withParents: false)

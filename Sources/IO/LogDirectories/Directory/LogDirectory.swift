@@ -214,13 +214,20 @@ public final class LogDirectory: Sendable {
     {
         let contents = try readContents()
         try prepare()
-        try removeCleanShutdownMarker()
+        _ = try CleanShutdownFile(in: path, on: fileSystem).take()
         return contents
     }
 
-    /// Durably removes the clean shutdown marker, if it exists.
-    package func removeCleanShutdownMarker() throws(LogError) {
-        _ = try CleanShutdownFile(in: path, on: fileSystem).take()
+    /// Durably removes the clean shutdown marker and the registration file. The broker then registers as after an
+    /// unclean shutdown, so that the controller no longer assumes that the broker has all of its records. Call this
+    /// before a change that removes the evidence of a loss.
+    package func forgetRegistration() throws(LogError) {
+        for name in [CleanShutdownFile.name, Self.registrationFileName] {
+            try onDisk { () throws(FileError) in
+                try fileSystem.removeTree(PathName.join(path, name))
+            }
+        }
+        try syncing { () throws(FileError) in try fileSystem.syncDirectory(path) }
     }
 
     /// Reads everything needed to open the logs, and changes nothing.

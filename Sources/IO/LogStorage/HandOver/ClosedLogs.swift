@@ -43,6 +43,7 @@ struct ClosedLogs {
         if handOver.acceptsLoss, !log.health.damagedRanges.isEmpty {
             // Replace the damaged ranges, because Kafka would truncate the log at a corrupt batch.
             try log.close()
+            try directory.forgetRegistration()
             history.wasCleanShutdown = false
             log = try open(name, at: path, history, acceptsLoss: true)
             _ = try log.acceptDamage(now: handOver.now)

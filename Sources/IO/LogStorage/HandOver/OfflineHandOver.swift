@@ -135,8 +135,7 @@ public struct OfflineHandOver {
             + orphans.map { .orphanedFutureLog($0.partition) }
         if !obstacles.isEmpty {
             guard acceptsLoss else { return .guarded(obstacles) }
-            // Without the marker, the controller no longer assumes that this broker has all of its records.
-            try directory.removeCleanShutdownMarker()
+            try directory.forgetRegistration()
             _ = try journal.setAsideStrandedEntries(now: now, random: random)
         }
         let unpromoted = orphans.filter { directory.fileSystem.exists($0.path) }
@@ -166,6 +165,7 @@ public struct OfflineHandOver {
         var promoted: [(partition: TopicPartition, path: String)] = []
         for (name, path) in futures
         where !directory.hasCurrentLog(of: name, among: Array(contents.keys)) {
+            try directory.forgetRegistration()
             promoted.append(
                 (
                     name,
