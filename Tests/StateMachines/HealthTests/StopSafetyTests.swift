@@ -101,6 +101,12 @@ struct StopSafetyTests {
         #expect(tolerated == [])
     }
 
+    @Test func `a node that is declared lost is exempt from the rules only if it is not running`() {
+        #expect(obstacles(lost: [1]) { $0.setISR(1) } == ["isr"])
+        #expect(obstacles(caughtUp: [1, 2], lost: [1]) == ["quorum"])
+        #expect(obstacles(caughtUp: [2], lost: [1]) { $0.kill(1) } == [])
+    }
+
     @Test func `a restarted broker is awaited until it has rejoined the ISR`() {
         #expect(isAwaited())
         #expect(!isAwaited { $0.setISR(1, 2, 3) })

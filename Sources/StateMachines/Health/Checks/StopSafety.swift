@@ -18,6 +18,9 @@ package struct StopSafety: Sendable {
     private let cluster: ClusterObservations
     private let caughtUpVoters: Set<BrokerID>
     private let lostNodes: Set<BrokerID>
+    /// The lost nodes that show no sign of running. Only these nodes are exempt from the rules, because a node that is
+    /// still running may have the only in-sync replica of a partition.
+    private let stoppedLostNodes: Set<BrokerID>
     private let runningBrokers: Set<BrokerID>
 
     /// - Parameters:
@@ -34,6 +37,7 @@ package struct StopSafety: Sendable {
             !$0.isFenced && ($0.reachability == .reachable || cluster.observingNode != nil)
         }
         runningBrokers = Set(running.map(\.id)).subtracting(lostNodes)
+        stoppedLostNodes = lostNodes.subtracting(running.map(\.id)).subtracting(caughtUpVoters)
     }
 
     /// Returns the reasons not to stop `node`. The result is empty if stopping it is safe.
@@ -62,7 +66,7 @@ package struct StopSafety: Sendable {
         case .noLeader: return [Self.unknown("the controller quorum", "it has no leader")]
         case .unknown(let reason): return [Self.unknown("the controller quorum", reason)]
         }
-        guard voters.contains(node), !lostNodes.contains(node) else { return [] }
+        guard voters.contains(node), !stoppedLostNodes.contains(node) else { return [] }
         let majority = voters.count / 2 + 1
         let others = voters.filter { $0 != node && !lostNodes.contains($0) }
         let behind = others.filter { !caughtUpVoters.contains($0) }
@@ -106,7 +110,7 @@ package struct StopSafety: Sendable {
 
     private func partitionObstacles(_ node: BrokerID) -> [StopObstacle] {
         if let failure = cluster.topicsFailure { return [Self.unknown("the topics", failure)] }
-        guard !lostNodes.contains(node) else { return [] }
+        guard !stoppedLostNodes.contains(node) else { return [] }
         let hosted = cluster.partitions.filter { $0.replicas.contains(node) }
         // A replica outside the ISR does not contribute to availability, so a failed node can always be rolled back.
         let served = hosted.filter { $0.inSyncReplicas.contains(node) }
