@@ -51,17 +51,19 @@ struct QuorumOutage {
                 [.checkSlowDisk]
             )
         }
+        // Silent voters and a slow election do not show that metadata is lost, but a wiped voter does (decision 0504).
+        let recovery: [Remedy] = wipedVoters.isEmpty ? [] : [.recoverQuorum]
         guard voters.count - silent.count < majority else {
             return (
                 "\(lead) A majority of the voters responds, but no election has completed.",
-                [.examineElection, .recoverQuorum]
+                [.examineElection] + recovery
             )
         }
         let names = silent.map { "\($0.rawValue)" }.joined(separator: ", ")
         return (
             "\(lead) It needs \(majority) of \(voters.count) voters, and these do not respond: "
                 + "\(names). Partition leaders cannot be elected and topics cannot be changed.",
-            [.startControllers(silent), .recoverQuorum]
+            [.startControllers(silent)] + recovery
         )
     }
 }

@@ -8,11 +8,23 @@ import Testing
 
 @Suite("Diagnosis of a quorum without a leader")
 struct QuorumOutageTests {
-    @Test(arguments: [1, 3])
-    func `only a node with other voters is advised to recover the quorum`(voterCount: Int32) {
+    private func discardsData(_ outage: QuorumOutage, voterCount: Int32 = 3) -> Bool {
         let voters = (1...voterCount).map { BrokerID($0) }
-        let remedies = QuorumOutage(since: .zero).diagnosis(voters: voters, own: 1).remedies
-        let discardsData = remedies.contains { $0.discardsData }
-        #expect(discardsData == (voterCount > 1))
+        return outage.diagnosis(voters: voters, own: 1).remedies.contains { $0.discardsData }
+    }
+
+    @Test func `the only voter is not advised to recover the quorum`() {
+        #expect(!discardsData(QuorumOutage(since: .zero), voterCount: 1))
+    }
+
+    @Test(arguments: [false, true])
+    func `a node is advised to recover the quorum only after it has seen a wiped voter`(
+        doesMajorityRespond: Bool
+    ) {
+        var outage = QuorumOutage(since: .zero)
+        if doesMajorityRespond { outage.responding = [2] }
+        #expect(!discardsData(outage))
+        outage.wipedVoters = [2]
+        #expect(discardsData(outage))
     }
 }
