@@ -11,12 +11,14 @@ from support.cluster import PORT_BASE
 from support.connect.databases import eventually
 from support.storage.tiering import (
     EARLIEST,
+    LATEST,
     RECORD_SIZE,
     TIERED_TOPIC,
     TIMEOUT,
     TieredCluster,
     TieredTestCase,
     aiven_settings,
+    list_offset,
     local_segments,
     new_producer,
     objects_in,
@@ -394,6 +396,9 @@ class TwoHistories(BucketTestCase):
         self.objects_of_original = objects_in(self.bucket, "orders", "log")[1:]
 
     def assert_copy_has(self, numbers):
+        # After a kill, the high watermark reaches the log end only when the leader has synced its log. Until then,
+        # ListOffsets fails (KIP-207), and a consumer would stop at the checkpointed high watermark.
+        eventually(lambda: list_offset(self.copy.port(1), "orders", LATEST)["ErrorCode"] == 0, "the latest offset")
         self.assertEqual(list(read_numbers(self.copy.client, "orders").values()), numbers)
 
     def test_a_copy_keeps_its_records_and_the_tools_name_the_conflicting_objects(self):

@@ -1,7 +1,10 @@
 import Bytes
+import InternalRecords
+import Metadata
 import Model
 import Ports
 import Replication
+import ServerCore
 import TestSupport
 import Testing
 
@@ -62,6 +65,22 @@ struct ReadBarrierTests {
         try shard.applyTopic(named: "t", key.topicID, isr: [1])
         #expect(try !produce(.all).isAcknowledged)
         #expect(read().highWatermark == 0)
+    }
+
+    @Test func `a consumer read waits until a new leader has synced the records of earlier epochs`()
+        throws
+    {
+        try shard.applyTopic(named: "t", key.topicID, isr: [1])
+        try produce(.all)
+        var (image, delta) = (shard.context.image, MetadataDelta(from: shard.context.image))
+        var election = PartitionChangeRecord()
+        (election.topicID, election.partitionID, election.leader) = (key.topicID.uuid, 0, 1)
+        delta.add(try image.apply(.partitionChange(election)))
+        shard.apply(image, delta)
+        let result = read()
+        #expect(result.highWatermark == nil)
+        replica.loop.run(.milliseconds(500))
+        #expect(result.highWatermark == 1)
     }
 
     @Test func `a consumer read does not wait for followers to replicate an acknowledged write`()

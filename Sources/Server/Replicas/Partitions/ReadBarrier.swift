@@ -66,10 +66,11 @@ extension ReplicaManager {
 extension Partition {
     /// The offset that the high watermark must reach before a consumer's read is served; nil if the read need not wait.
     var readBarrierOffset: Offset? {
-        guard uncommittedAckEnd > highWatermark, leader?.commitsWithoutFollowers == true else {
-            return nil
-        }
-        return uncommittedAckEnd
+        guard let leader else { return nil }
+        // The records of earlier epochs may have been acknowledged too. After a kill, the high watermark starts at its
+        // checkpoint, and passes these records only when the leader has synced them again.
+        let end = max(uncommittedAckEnd, leader.epochStart)
+        return end > highWatermark && leader.commitsWithoutFollowers ? end : nil
     }
 
     /// Releases the read barriers that wait for `offset` or a lower offset.
