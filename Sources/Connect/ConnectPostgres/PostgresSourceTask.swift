@@ -77,6 +77,7 @@ final class PostgresSourceTask: VerifiableSourceTask {
             step: { try session.processNextRowOrMessage(position: &position, waiting: $0) },
             isUrgent: { session.isServerWaiting })
         session.snapshots.recordProgress(in: &position)
+        try session.checkForPromotion(position: &position)
         try confirmStoredPosition()
         if session.isServerWaiting, !advancesSlot { try probeServer() }
     }

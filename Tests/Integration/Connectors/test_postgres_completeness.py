@@ -1,16 +1,34 @@
 """Tests that change data capture fails or warns whenever PostgreSQL no longer delivers every change."""
 
+import asyncio
 import json
 import os
 import shutil
 import signal
 import subprocess
+import threading
 
 from support.connect.change_capture import ITEMS
 from support.connect.databases import eventually
 from support.connect.postgres_capture import SIGNALS, CaptureTestCase
+from support.tcp_proxy import TCPProxy
 
 SNAPSHOT = """INSERT INTO signals (type, data) VALUES ('execute-snapshot', '{"data-collections": ["public.%s"]}')"""
+
+
+class StreamDelayingProxy(TCPProxy):
+    """A proxy that holds back the command START_REPLICATION until the test sets `released`."""
+
+    def __init__(self, targets):
+        self.holding, self.released = threading.Event(), threading.Event()
+        super().__init__(targets)
+
+    async def send(self, data, writer, sent):
+        while b"START_REPLICATION" in data and not self.released.is_set():
+            self.holding.set()
+            await asyncio.sleep(0.05)
+        writer.write(data)
+        await writer.drain()
 
 
 class History(CaptureTestCase):
@@ -24,6 +42,11 @@ class History(CaptureTestCase):
         subprocess.run(["cp", "-a", self.postgres.data, self.copy], check=True)
         self.postgres.start()
 
+    def create_standby_signal(self):
+        marker = os.path.join(self.postgres.data, "standby.signal")
+        open(marker, "w").close()
+        self.postgres.give(marker)
+
     def switch_to_copy(self, promotes):
         """Replaces the server with the copy, which then writes far beyond the connector's offset."""
         ((end,),) = self.sql("SELECT pg_current_wal_lsn() - '0/0'")
@@ -33,9 +56,7 @@ class History(CaptureTestCase):
         shutil.rmtree(self.postgres.data)
         os.rename(self.copy, self.postgres.data)
         if promotes:
-            marker = os.path.join(self.postgres.data, "standby.signal")
-            open(marker, "w").close()
-            self.postgres.give(marker)
+            self.create_standby_signal()
         self.postgres.start()
         if promotes:
             self.sql("SELECT pg_promote()")
@@ -66,6 +87,33 @@ class History(CaptureTestCase):
         self.assert_converges()
         self.assert_no_duplicates()
         self.assertNotIn("warnings", self.status())
+
+    def test_a_restart_soon_after_the_promotion_of_the_connected_standby_repeats_no_snapshot(self):
+        # The long interval keeps the periodic check of the timeline from running before the connector stops.
+        self.prepare("promoted", rows=2, snapshot_mode="when_needed", status_update_interval_ms=600_000)
+        self.start_streaming()
+        self.stop_connector()
+        self.postgres.halt(signal.SIGINT)
+        self.create_standby_signal()
+        self.postgres.start()
+        port = self.cluster.port_base + 70
+        proxy = StreamDelayingProxy({port: self.postgres.port})
+        self.addCleanup(proxy.stop)
+        self.worker.create(self.name, {**self.config, "database.port": str(port)})
+        self.resume_connector()
+        # The task has now read the standby's timeline, and its stream starts only after the promotion.
+        eventually(proxy.holding.is_set, "the command START_REPLICATION")
+        self.sql("SELECT pg_promote()")
+        proxy.released.set()
+        self.sql("INSERT INTO items VALUES (3)")
+        self.assert_converges()
+        self.stop_connector()
+        self.resume_connector()
+        eventually(lambda: self.slot("active") == "t", "the stream")
+        self.sql("INSERT INTO items VALUES (4)")
+        self.assert_converges()
+        self.assertNotIn("warnings", self.status())
+        self.assert_no_duplicates()
 
     def test_task_fails_if_postgresql_was_restored_from_a_backup_and_its_wal_differs_at_the_offset(self):
         self.start_and_copy_server("restored")

@@ -79,14 +79,23 @@ final class CaptureSession {
         checks.update(
             to: try TableFingerprints(catalog: catalog, coverage: coverage).read(),
             existing: coverage.tables.map(\.name))
-        let setup = ReplicationSetup(catalog: catalog)
-        try setup.checkActiveSlot()
-        guard isStandby, stream != nil else { return }
-        // A standby can change its timeline without interrupting the stream. The position then moves to the new
-        // timeline.
+        try ReplicationSetup(catalog: catalog).checkActiveSlot()
+        if isStandby, stream != nil { try updateTimeline(of: &position) }
+    }
+
+    /// Moves the position to the new timeline if the standby has been promoted. The task calls this method before it
+    /// returns a batch. If an offset had the old timeline and the LSN of a transaction on the new timeline, the next
+    /// session would conclude that the failover has lost that transaction.
+    func checkForPromotion(position: inout CapturePosition) throws {
+        if isStandby, try !catalog.isStandby() { try updateTimeline(of: &position) }
+    }
+
+    /// Moves the position to the server's timeline, which a standby can change without interrupting the stream.
+    private func updateTimeline(of position: inout CapturePosition) throws {
         isStandby = try catalog.isStandby()
         let current = try TimelineHistory(
-            on: setup.connectForReplication(cancellation: cancellation))
+            on: ReplicationSetup(catalog: catalog).connectForReplication(cancellation: cancellation)
+        )
         if current.identity.systemID == position.wal?.systemID { position.wal = current.identity }
     }
 
