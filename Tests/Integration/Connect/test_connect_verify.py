@@ -135,6 +135,21 @@ class CapturedTables(VerificationTestCase):
         self.assert_inconclusive("The connector east has the same topic.prefix", "--repair")
         self.assertEqual([record.key() for record in self.reader.read("east.public.items")], [b'{"id":1}', b'{"id":9}'])
 
+    def test_a_repair_keeps_the_rows_of_a_deleted_connector_with_the_same_prefix_until_its_offsets_are_reset(self):
+        self.prepare("north", rows=1, transforms="flat", **FLATTEN)
+        self.start_streaming()
+        self.worker.delete("north")
+        stopped = {"name": "north", "config": self.config, "initial_state": "STOPPED"}
+        setup = ITEMS + "INSERT INTO items VALUES (9);"
+        self.prepare("south", setup, transforms="flat", topic_prefix="north", **FLATTEN)
+        self.start_streaming()
+        self.assert_inconclusive("may belong to the connector north", "--repair")
+        keys = [record.key() for record in self.reader.read("north.public.items")]
+        self.assertEqual(keys, [b'{"id":1}', b'{"id":9}'])
+        self.assertEqual(self.worker.request("POST", "/connectors", stopped)[0], 201)
+        eventually(lambda: self.worker.request("DELETE", "/connectors/north/offsets")[0] == 200, "the reset")
+        self.assert_repairs(1)
+
     def test_a_repair_does_not_write_the_rows_that_the_row_filter_of_the_publication_omits(self):
         self.prepare("filtered", ITEMS + "CREATE PUBLICATION dbz_publication FOR TABLE items WHERE (id < 5);")
         self.start_streaming()

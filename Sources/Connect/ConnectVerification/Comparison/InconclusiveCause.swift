@@ -19,6 +19,8 @@ package enum InconclusiveCause: Equatable, Sendable {
     case expiredRecords
     /// The named connector writes to the topic with the same `topic.prefix`.
     case sharedPrefix(connector: String)
+    /// The named connector, which may have been deleted, has stored offsets for the same `topic.prefix`.
+    case reusedPrefix(connector: String)
     /// The latest record of a key does not show that the record belongs to a compared table.
     case foreignRecord
     /// The topic has only a placeholder for a value, and no earlier record with that value.
@@ -34,7 +36,7 @@ package enum InconclusiveCause: Equatable, Sendable {
     /// explains a finding.
     var canHideDifferences: Bool {
         switch self {
-        case .omittedRows, .placeholder: false
+        case .omittedRows, .reusedPrefix, .placeholder: false
         case .unreadableLayout, .omittedChanges, .discardedDeletes, .expiredRecords, .sharedPrefix,
             .foreignRecord, .skippedRecord, .skippedRow, .skippedValues:
             true
@@ -51,6 +53,7 @@ package enum InconclusiveCause: Equatable, Sendable {
         case .unreadableLayout, .omittedChanges, .sharedPrefix, .foreignRecord, .skippedRecord: true
         case .omittedRows: lacksRecords
         case .expiredRecords: lacksRecords || isKeyless
+        case .reusedPrefix: finding == .onlyInTopic || finding == .different
         case .discardedDeletes: finding == .onlyInTopic
         case .skippedRow: finding == .onlyInTopic || isKeyless
         case .placeholder, .skippedValues: false
@@ -75,6 +78,10 @@ package enum InconclusiveCause: Equatable, Sendable {
         case .sharedPrefix(let connector):
             "The connector \(connector) has the same topic.prefix and writes to the same topic, so the records of "
                 + "the two connectors cannot be distinguished. Give each connector its own topic.prefix."
+        case .reusedPrefix(let connector):
+            "Some records differ from the table, but they may belong to the connector \(connector), which has stored "
+                + "offsets for the same topic.prefix. If that connector captured the same database and is no longer "
+                + "needed, reset its offsets."
         case .foreignRecord:
             "Some records differ from the table, but they may belong to another connector or table. Records show "
                 + "their origin in the field source, or in the context headers together with the add.fields or "

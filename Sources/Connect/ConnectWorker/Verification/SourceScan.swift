@@ -58,6 +58,9 @@ final class SourceScan {
         windowStarts = try session.scanner.offsetRanges(of: tablesByTopic.keys.sorted())
             .mapValues(\.upperBound)
         try session.waitUntilStreamIsVisible()
+        // The source partition of a capture connector consists of its `topic.prefix`.
+        let otherConnector = try session.services.storedOffsets()
+            .otherConnectorWithSamePartition(session.services.interruption)
         for table in tables where tablesByTopic[table.topic]?.first?.name == table.name {
             let members = tablesByTopic[table.topic] ?? []
             let group = try members.map {
@@ -68,6 +71,7 @@ final class SourceScan {
                 session.comparison.abandon(
                     group, because: "\(error)".masking(session.services.secrets))
             }
+            if let otherConnector { declare(.reusedPrefix(connector: otherConnector), in: group) }
         }
         // The records of a table that is created after this query are in the window, so they cause no difference.
         guard try !router.mayMergeTables() else { return }
