@@ -122,6 +122,30 @@ struct TableCheckLedgerTests {
             ])
     }
 
+    @Test(arguments: [false, true])
+    func `a warning about lost events returns with a table that was not captured for some time`(
+        restarts: Bool
+    ) throws {
+        var ledger = verifiedLedger()
+        ledger.recordLostEvents(in: "a", because: "The topic was deleted")
+        _ = ledger.update(to: ["b": "1"])
+        if restarts {
+            ledger = try restored(ledger)
+            _ = ledger.update(to: ["b": "1"])
+        }
+        let whileAbsent = summary(ledger)
+        var accepted = ledger
+        accepted.acceptSuspicions()
+        let afterReturn = [ledger, accepted].map { earlier in
+            var ledger = earlier
+            _ = ledger.update(to: ["a": "2", "b": "1"])
+            ledger.record(.equal, of: "a", ticket: ledger.ticket, now: 2_000)
+            return summary(ledger)
+        }
+        #expect(whileAbsent == "b VERIFIED")
+        #expect(afterReturn == ["a UNVERIFIED!, b VERIFIED", "a VERIFIED, b VERIFIED"])
+    }
+
     @Test func `the warning about a difference remains if later comparisons are not conclusive`() {
         var ledger = verifiedLedger(["a"])
         let outcomes = [Self.differs, .unverifiable("Records have expired."), .equal]

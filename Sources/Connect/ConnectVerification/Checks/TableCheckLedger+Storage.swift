@@ -49,6 +49,7 @@ extension TableCheckLedger {
     /// fingerprint has the suffix `.topic name.topic ID`, which consists of digests. The suffix `.e` follows if records
     /// of the topic have expired.
     package func stored(settingsDigest: String) -> String {
+        let entries = entries.merging(absentEntries) { captured, _ in captured }
         // Store the tables that have a warning first, because the size limit may cut off the list, and a restarted task
         // cannot detect the cause of such a warning again.
         let ordered = entries.map { ($1.suspicion == nil && $1.differingRows == nil ? 1 : 0, $0) }

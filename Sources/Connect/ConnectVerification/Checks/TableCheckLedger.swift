@@ -64,6 +64,9 @@ package struct TableCheckLedger: Sendable {
     private static let backoffFactor: Int64 = 10
 
     var entries: [String: Entry] = [:]
+    /// The tables that had lost events when they ceased to be captured, for example because of a rename. Each entry has
+    /// only the suspicion, which applies again if the table returns.
+    var absentEntries: [String: Entry] = [:]
     /// True once the ledger has listed all captured tables. From then on, a table without an entry is a new table.
     var isComplete = false
     /// A number that changes whenever the status or the stored form may have changed.
@@ -82,13 +85,21 @@ package struct TableCheckLedger: Sendable {
     /// - Returns: The tables that are no longer captured.
     package mutating func update(to fingerprints: [String: String]) -> [String] {
         let removed = entries.keys.filter { fingerprints[$0] == nil }.sorted()
-        for name in removed { entries[name] = nil }
+        for name in removed {
+            let suspicion = entries.removeValue(forKey: name)?.suspicion
+            if suspicion?.hasLostEvents == true {
+                absentEntries[name] = Entry(suspicion: suspicion)
+            }
+        }
         if !removed.isEmpty || !isComplete { version += 1 }
         for (name, text) in fingerprints.sorted(by: { $0.key < $1.key }) {
             let fingerprint = Self.digest(of: text)
             if let known = entries[name] {
                 guard known.fingerprint != fingerprint else { continue }
                 requestCheck(of: name, because: "DDL has changed the table or the way it is logged")
+            } else if let absent = absentEntries.removeValue(forKey: name) {
+                entries[name] = absent
+                requestCheck(of: name, because: nil)
             } else if isComplete {
                 requestCheck(of: name, because: "The table was added to the captured tables")
             } else {
@@ -160,6 +171,7 @@ package struct TableCheckLedger: Sendable {
     /// the user has accepted that some tables cannot be verified.
     package mutating func acceptSuspicions() {
         for name in tables { entries[name]?.suspicion = nil }
+        absentEntries = [:]
         version += 1
     }
 
