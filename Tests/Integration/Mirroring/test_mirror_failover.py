@@ -81,8 +81,8 @@ class Failover(MirrorTestCase):
         back.tool("--switch", "--topics", "ledger,audit")
         self.check_bank_continues(source)
 
-    def test_a_source_that_returns_to_a_snapshot_is_reported_and_a_failback_repairs_that_source(self):
-        source, destination = self.cluster(0), self.cluster(1)
+    def fail_over_from_rewritten_source(self, source, destination):
+        """Returns a stopped mirror whose topic `orders` has the records abcd, while the source has abxyz."""
         node, snapshot = source.nodes[1], os.path.join(self.scratch, "snapshot")
         source.create_topic("orders", 1)
         write(source, "orders", ["a", "b"])
@@ -105,6 +105,21 @@ class Failover(MirrorTestCase):
         mirror.tool("--resume", "--topics", "orders", check=False)
         self.assertIn("lost or rewritten records", self.wait_for_failure(mirror, "orders"))
         mirror.tool("--stop", "--topics", "orders")
+        return mirror
+
+    def test_resuming_a_mirror_needs_consent_to_set_aside_records_that_the_source_has_lost(self):
+        source, destination = self.cluster(0), self.cluster(1)
+        mirror = self.fail_over_from_rewritten_source(source, destination)
+        self.assertRegex(mirror.error_of("--start", "--topics", "orders"), "offsets 2 to 3.*--stop.*--yes")
+        mirror.tool("--stop", "--topics", "orders")
+        self.assertEqual(b"".join(record[2] for record in read(destination, "orders")), b"abcd")
+        mirror.tool("--start", "--topics", "orders", "--yes")
+        self.wait_for_cut(mirror, "orders", [5])
+        self.assertEqual(b"".join(record[2] for record in read(destination, "orders")), b"abxyz")
+
+    def test_a_source_that_returns_to_a_snapshot_is_reported_and_a_failback_repairs_that_source(self):
+        source, destination = self.cluster(0), self.cluster(1)
+        self.fail_over_from_rewritten_source(source, destination)
         write(destination, "orders", ["e"])
         self.wait_for_cut(self.fail_back(destination, source, "orders"), "orders", [5])
         for cluster in (source, destination):

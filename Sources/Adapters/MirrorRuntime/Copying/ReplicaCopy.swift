@@ -288,7 +288,17 @@ final class ReplicaCopy: CopyTarget {
     }
 
     private func completeAlignment(_ report: inout ClusterMirrorReport.Partition) {
-        guard let sharedEnd else { return }
+        guard let sharedEnd, let mirror = partition.mirror else { return }
+        // The command has compared only the log end offsets, which do not reveal that a cluster has rewritten records.
+        let expectedEnd = min(partition.log.logEndOffset, Offset(mirror.cut.sharedEndOffset))
+        guard start >= expectedEnd || mirror.topic.isConfirmed else {
+            report.problem =
+                "The source does not have this cluster's records at the offsets \(start.rawValue) to "
+                + "\(expectedEnd.rawValue - 1), because one cluster has lost or rewritten records. Cancel the "
+                + "command with --stop, which keeps these records. To set them aside, then repeat --start "
+                + "with --yes."
+            return report.isFailed = true
+        }
         if partition.settings.tiering != nil, let remoteLogs = partition.replicaManager.remoteLogs {
             guard let uploadedEnd = remoteLogs.uploadedEnd(of: partition) else { return }
             guard uploadedEnd <= sharedEnd else {

@@ -111,6 +111,7 @@ extension MirrorPlanner {
                 fallthrough
             case .align(let failover):
                 try align(&state, of: candidate.name, after: failover, now: now)
+                state.isConfirmed = command.isConfirmed
                 plan.summary.append(describe(failover, of: existing, progress))
                 if failover.promoted == .remote, !failover.state.wasSwitched {
                     plan.isFailback = true
