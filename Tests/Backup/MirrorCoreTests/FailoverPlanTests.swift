@@ -103,6 +103,19 @@ struct FailoverPlanTests {
         #expect(plan.summary == [expected])
     }
 
+    @Test(arguments: [(Int64(-1), false), (80, false), (50, true)])
+    func `the failover of a first copy is complete only if the copy has reached the source's end`(
+        sourceEnd: Int64, isComplete: Bool
+    ) throws {
+        var fixture = try MirrorFixture()
+        try fixture.start()
+        var report = report(copied: 1)
+        report.sourceEndOffset = sourceEnd
+        let plan = try fixture.planFailover(of: [fixture.topic()], report: report)
+        try fixture.submit(fixture.planner().stop(plan, for: .init()))
+        #expect(try fixture.topic().state.failure.isEmpty == isComplete)
+    }
+
     @Test(arguments: [MirrorPhase.logTruncation, .stopping])
     func `a failover does not extend a log that may have other records than the source`(
         phase: MirrorPhase

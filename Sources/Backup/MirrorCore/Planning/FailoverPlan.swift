@@ -17,7 +17,8 @@ package struct FailoverPlan {
     package private(set) var topics: [MirroredTopic] = []
     /// A partition whose leader has not reported its log, so that only the partition's cut is known.
     package private(set) var unreportedPartition: TopicPartition?
-    /// The topics whose leaders have seen records in the source that the copies lack.
+    /// The topics whose leaders have seen records in the source that the copies lack, and the topics whose first copy
+    /// has begun and is not known to have reached the source's end.
     private(set) var laggingTopics: Set<TopicID> = []
     private let choice: FailoverChoice
     /// The copied offsets beyond the cut of each topic with transactions, and the period of these offsets if known.
@@ -55,7 +56,14 @@ package struct FailoverPlan {
         }) {
             unreportedPartition = unreportedPartition ?? missing
         }
-        if reports.contains(where: { $0.sourceEndOffset > $0.logEndOffset }) {
+        // A leader does not know the source's end if the topic is paused or has failed, or if the source has been
+        // unreachable since the leader's election.
+        let isFirstCopy =
+            topic.state.isInFirstCopy && topic.state.partitions.allSatisfy { $0.sharedEndOffset == 0 }
+        if reports.contains(where: {
+            $0.sourceEndOffset > $0.logEndOffset
+                || isFirstCopy && $0.sourceEndOffset < 0 && $0.logEndOffset > 0
+        }) {
             laggingTopics.insert(topic.id)
         }
         if topic.state.hasTransactions || reports.contains(where: { !$0.producers.isEmpty }) {
