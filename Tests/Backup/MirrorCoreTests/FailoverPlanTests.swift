@@ -84,6 +84,18 @@ struct FailoverPlanTests {
         #expect(rejections[0]?.contains("orders-0 has no leader") == true && rejections[1] == nil)
     }
 
+    @Test(arguments: [FailoverChoice.exact, .keepCopied])
+    func `a failover states that a partition without a report ends at its cut`(
+        choice: FailoverChoice
+    ) throws {
+        var topic = try fixture.topic()
+        topic.state.partitions.append(.init())
+        let plan = try fixture.planFailover(
+            of: [topic], choice, report: report(copied: 60_000), now: 100_000)
+        #expect(plan.summary.count == 1 && plan.summary[0].contains("orders-1 has no leader"))
+        #expect(plan.topics[0].state.cutTimeMs == topic.state.cutTimeMs)
+    }
+
     @Test
     mutating func
         `keeping the copy aborts the later transaction of a producer that the cut commits`()

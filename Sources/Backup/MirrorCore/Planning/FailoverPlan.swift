@@ -91,7 +91,9 @@ package struct FailoverPlan {
             topic.state.partitions[Int(report.index)] = cut
             topic.state.maxProducerID = max(topic.state.maxProducerID, report.maxProducerID)
         }
-        if let cutTime, reports.allSatisfy(\.isLagMeasured), let lag = reports.map(\.lagMs).max() {
+        if let cutTime, reports.count == topic.state.partitions.count,
+            reports.allSatisfy(\.isLagMeasured), let lag = reports.map(\.lagMs).max()
+        {
             topic.state.cutTimeMs = max(cutTime.rawValue, now.rawValue - lag)
             topic.state.isInCut = false
         }
@@ -157,6 +159,11 @@ package struct FailoverPlan {
 
     /// The lines that list the records that the failover sets aside, or the transactions that can be partial.
     package var summary: [String] {
+        let unreported = unreportedPartition.map {
+            "Partition \($0) has no leader that responds. Even with --keep-copied, every such partition ends at "
+                + "its cut, and the failover sets aside its later records. To keep these records, first start "
+                + "the partition's replicas."
+        }
         guard choice == .keepCopied else {
             let lines = excess.map { topic, count, period in
                 "An exact failover sets aside \(count) offset(s) of topic \(topic), which were written "
@@ -165,12 +172,14 @@ package struct FailoverPlan {
             let hint =
                 "martlet set-aside can list and export the records that a failover has set aside."
             return lines.isEmpty
-                ? ["The failover sets aside no transaction."] : Self.limited(lines) + [hint]
+                ? [unreported ?? "The failover sets aside no transaction."]
+                : Self.limited(lines) + [unreported, hint].compactMap { $0 }
         }
         let lines = transactionsBeyondCut.sorted { $0.key < $1.key }.map { producer, logs in
             "The transactions of producer \(producer) can be partial in "
                 + "\(Self.limited(logs).joined(separator: ", "))."
         }
+        if let unreported { return lines + [unreported] }
         return lines.isEmpty ? ["No transaction lies beyond the cut."] : lines
     }
 
