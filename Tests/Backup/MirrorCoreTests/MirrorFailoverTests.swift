@@ -140,6 +140,19 @@ struct MirrorFailoverTests {
         #expect(selected == [2, 1])
     }
 
+    @Test func `the request for consent names the schema topic that the command also starts`() throws {
+        var fixture = try withCut()
+        try fixture.run(.stop)
+        try fixture.submit(
+            fixture.planner().advance(fixture.progress(.init(sharedEndOffset: 10, isAligned: true)))
+        )
+        let without = try fixture.planStart(existingEnd: 20, isConfirmed: false).rejection
+        let schemas = NewTopic(name: SchemaIDs.topic, partitions: 1)
+        try fixture.apply(fixture.controller.createTopics([schemas], validateOnly: false))
+        let with = try fixture.planStart(existingEnd: 20, isConfirmed: false).rejection
+        #expect([without, with].map { $0?.contains("_schemas") } == [false, true])
+    }
+
     @Test func `a failback that was cancelled before it removed records can start again`() throws {
         var (fixture, origin) = try failingBack()
         try fixture.run(.stop)

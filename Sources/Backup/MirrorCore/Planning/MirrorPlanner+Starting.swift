@@ -119,6 +119,13 @@ extension MirrorPlanner {
             }
             changes.append(try adopt(existing, as: candidate, state))
         }
+        if let rejection = plan.rejection, try impliesSchemas(command),
+            image.topic(named: SchemaIDs.topic) != nil
+        {
+            plan.rejection =
+                "\(rejection) The flag --yes also sets aside this cluster's writes to topic "
+                + "\(SchemaIDs.topic), unless --exclude names that topic. --dry-run shows their number."
+        }
         var definition = mirror.definition
         definition.includedTopics += command.topics.filter {
             !mirror.definition.includedTopics.contains($0)
