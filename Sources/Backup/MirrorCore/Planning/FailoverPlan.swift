@@ -151,7 +151,7 @@ package struct FailoverPlan {
         }
         return """
             \(cause) Repeat the command with one of these flags:
-              --exact        End the topics with transactions at their cuts. Every transaction is complete or absent.
+              --exact        End the topics with transactions at their cuts, and set aside the later records.
               --keep-copied  Keep all copied records, and abort the open transactions. Transactions after the cut \
             can be partial, and an application processes their input again.
             """

@@ -143,7 +143,8 @@ extension MirrorPlanner {
         else { return nil }
         return
             "Topic \(oldest.topic) has an older cut than other topics. After a failover, that topic can lack "
-            + "an application's output although the application's group offsets are past the input."
+            + "its part of a transaction, or an application's output although the application's group offsets "
+            + "are past the input."
     }
 
     /// Returns the reason why the failover of a topic is incomplete, or an empty string if it is complete.
