@@ -140,7 +140,9 @@ struct MirrorFailoverTests {
         #expect(selected == [2, 1])
     }
 
-    @Test func `the request for consent names the schema topic that the command also starts`() throws {
+    @Test func `the request for consent names the schema topic that the command also starts`()
+        throws
+    {
         var fixture = try withCut()
         try fixture.run(.stop)
         try fixture.submit(

@@ -59,7 +59,8 @@ package struct FailoverPlan {
         // A leader does not know the source's end if the topic is paused or has failed, or if the source has been
         // unreachable since the leader's election.
         let isFirstCopy =
-            topic.state.isInFirstCopy && topic.state.partitions.allSatisfy { $0.sharedEndOffset == 0 }
+            topic.state.isInFirstCopy
+            && topic.state.partitions.allSatisfy { $0.sharedEndOffset == 0 }
         if reports.contains(where: {
             $0.sourceEndOffset > $0.logEndOffset
                 || isFirstCopy && $0.sourceEndOffset < 0 && $0.logEndOffset > 0
