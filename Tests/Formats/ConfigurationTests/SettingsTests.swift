@@ -25,6 +25,7 @@ struct SettingsTests {
             "log.roll.jitter.ms", "num.replica.alter.log.dirs.threads", "node.id",
             "internal.metadata.log.segment.bytes", "sasl.login.connect.timeout.ms",
             "sasl.login.read.timeout.ms", "balancer.request.throttle", "quorum.recovery.offset",
+            "num.event.loops",
         ]
         for setting in SettingTables.broker where !mayBeUnset.contains(setting.name) {
             switch setting.kind {
