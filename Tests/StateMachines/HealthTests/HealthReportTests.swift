@@ -97,6 +97,10 @@ struct HealthReportTests {
         }
     }
 
+    @Test func `a quorum of three voters tolerates no failure while its leader is stalled`() {
+        #expect(Situation.named("the quorum leader is stalled").report.quorumTolerance == 0)
+    }
+
     @Test func `the only remedy for a full metadata directory is a larger disk`() {
         var directory = DirectoryObservation(path: "/metadata", state: .full)
         directory.isMetadataOnly = true

@@ -58,6 +58,11 @@ extension Situation {
             $0.setVoters([1, 2].map { .replica($0, fetched: 100_000) } + [.replica(4, fetched: 0)])
             $0[node: 4].stall = "the disk is stalled"
         },
+        Situation("the quorum leader is stalled", "error broker-not-ready, warning quorum-majority")
+        {
+            $0[node: 1].stall = "the disk is stalled"
+            $0.brokers[0].problem = "the disk is stalled"
+        },
         Situation(
             "a stalled controller has stopped the quorum",
             "error quorum-majority, warning controller-not-ready"
@@ -74,7 +79,10 @@ extension Situation {
             $0[node: 1].stall = "the disk is stalled"
             $0.brokers[0].problem = "the disk is stalled"
         },
-        Situation("a stalled broker cannot read its own metadata", "error broker-not-ready") {
+        Situation(
+            "a stalled broker cannot read its own metadata",
+            "error broker-not-ready, warning quorum-majority"
+        ) {
             ($0.brokers, $0.topics, $0.observingNode) = ([], [], BrokerID(1))
             $0[node: 1].stall = "the disk is stalled"
         },

@@ -16,9 +16,16 @@ extension ClusterObservations {
         }
     }
 
-    /// The voters that cannot help to commit a record, because they are absent or do not catch up.
+    /// The voters that cannot help to commit a record, because they are absent, do not catch up, or lead while they
+    /// are stalled. The other voters can commit records without the leader's sync, so the quorum's offsets do not show
+    /// that the leader's disk is stalled.
     package var inactiveVoters: Set<BrokerID> {
-        Set(absentVoters).union(activeQuorum?.laggingVoters.map(\.id) ?? [])
+        guard let active = activeQuorum else { return [] }
+        let isLeaderStalled =
+            active.voters.count > 1
+            && observedNodes.contains { $0.id == active.leader && $0.stall != nil }
+        return Set(absentVoters).union(active.laggingVoters.map(\.id))
+            .union(isLeaderStalled ? [active.leader] : [])
     }
 
     /// The voters that are not registered as brokers. The observer must request their observations separately. The list
@@ -140,6 +147,13 @@ extension ClusterObservations {
                     .warning, .quorumMajority,
                     "Controller \(brokerIDList(absent)) is not fetching from the quorum leader.\(risk)",
                     evidence: tally, remedies: remedies(toRestoreVoters: absent)))
+        }
+        if inactiveVoters.contains(active.leader) {
+            findings.append(
+                HealthFinding(
+                    .warning, .quorumMajority,
+                    "Controller \(active.leader.rawValue) leads the quorum, but reports a stall.\(risk)",
+                    evidence: tally, remedies: [.readLog(of: active.leader)]))
         }
         findings += active.laggingVoters.map { voter in
             HealthFinding(
