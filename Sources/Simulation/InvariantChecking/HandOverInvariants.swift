@@ -8,12 +8,13 @@ struct HandOverInvariants {
     let disks: NodeDiskRegistry
     let violationLog: ViolationLog
 
-    func check(_ disk: SimulatedDisk, of node: BrokerID) {
+    func check(_ disk: SimulatedDisk, of node: BrokerID, hasLostPower: Bool) {
         // Fault injection may have damaged or removed a file after the node had completed that file.
         guard !disks.wasCorrupted(node), disk.removalCount == 0, !disks.ignoresFsync(node) else {
             return
         }
-        if let problem = problemOfMetadataLog(on: disk, of: node) {
+        // The metadata log's epoch checkpoint is synced late, so a power loss can undo its latest change.
+        if !hasLostPower, let problem = problemOfMetadataLog(on: disk, of: node) {
             violationLog.report(.metadataEpochsAreCheckpointed, "node \(node.rawValue): \(problem)")
         }
         for path in disks.directories {

@@ -95,7 +95,7 @@ public enum Invariant: String, CaseIterable, Sendable {
     // Invariants of the rollback to Apache Kafka, checked on a node's disk whenever its process ends.
     /// A log directory without a guard has every file that Kafka reads, and these files are complete and durable.
     case unguardedDirectoriesAreReady
-    /// The leader epoch checkpoint of the metadata log matches the log's batches.
+    /// The leader epoch checkpoint of the metadata log matches the log's batches, except after a power loss.
     case metadataEpochsAreCheckpointed
 
     // Tiered storage invariants, checked on the replicas and the bucket.

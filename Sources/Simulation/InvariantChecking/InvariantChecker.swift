@@ -152,8 +152,9 @@ public final class InvariantChecker {
     }
 
     /// Checks the disk of a node whose process has just ended.
-    package func processEnded(on node: BrokerID, _ disk: SimulatedDisk) {
-        HandOverInvariants(disks: disks, violationLog: violationLog).check(disk, of: node)
+    package func processEnded(on node: BrokerID, _ disk: SimulatedDisk, hasLostPower: Bool) {
+        HandOverInvariants(disks: disks, violationLog: violationLog)
+            .check(disk, of: node, hasLostPower: hasLostPower)
     }
 
     /// Records that a node's disk ignores fsync. The checker then treats all written data as durable, so the node must

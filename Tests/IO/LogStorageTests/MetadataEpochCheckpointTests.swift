@@ -29,23 +29,27 @@ struct MetadataEpochCheckpointTests {
         _ = try log.appendAfterSavingEpochs(replicated: try builder.finish(), now: 0)
     }
 
-    /// Returns the entries that survive a power loss, each as `epoch@offset`.
-    private func durableEntries() throws -> [String] {
-        disk.crash()
+    /// Returns the entries that survive `kill -9`, each as `epoch@offset`.
+    private func entries() throws -> [String] {
         let entries = try LeaderEpochFile(in: Self.path, on: disk).read() ?? []
         return entries.map { "\($0.epoch.rawValue)@\($0.startOffset.rawValue)" }
     }
 
-    @Test func `a new epoch is durable in the checkpoint before its first batch is flushed`() throws
-    {
+    @Test func `a new epoch is in the file before its first batch is flushed`() throws {
         for epoch in [1, 1, 4] as [LeaderEpoch] { try append(epoch: epoch) }
-        #expect(try durableEntries() == ["1@0", "4@2"])
+        #expect(try entries() == ["1@0", "4@2"])
     }
 
-    @Test func `later batches of an epoch cause no sync`() throws {
-        try append(epoch: 1)
+    @Test func `a checkpoint makes a new epoch durable`() throws {
+        for epoch in [1, 1, 4] as [LeaderEpoch] { try append(epoch: epoch) }
+        try log.flush()
+        disk.crash()
+        #expect(try entries() == ["1@0", "4@2"])
+    }
+
+    @Test func `the batches of a new epoch cause no sync`() throws {
         let before = disk.syncs + disk.directorySyncs
-        try append(epoch: 1)
+        for epoch in [1, 1, 4] as [LeaderEpoch] { try append(epoch: epoch) }
         #expect(disk.syncs + disk.directorySyncs == before)
     }
 
@@ -56,8 +60,7 @@ struct MetadataEpochCheckpointTests {
         for epoch in [1, 4] as [LeaderEpoch] { try append(epoch: epoch) }
         try log.truncate(to: 1, now: 0)
         try append(epoch: 1)
-        #expect(!log.isTruncationUnsynced)
-        #expect(try durableEntries() == ["1@0"])
+        #expect(try entries() == ["1@0"])
     }
 
     @Test func `the epoch of a failed append is removed from the checkpoint by the next append`()
@@ -70,6 +73,6 @@ struct MetadataEpochCheckpointTests {
         #expect(throws: LogError.self) { try append(epoch: 4) }
         disk.fault = { _, _ in nil }
         try append(epoch: 1)
-        #expect(try durableEntries() == ["1@0"])
+        #expect(try entries() == ["1@0"])
     }
 }

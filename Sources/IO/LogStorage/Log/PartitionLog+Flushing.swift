@@ -52,10 +52,9 @@ extension PartitionLog {
         if flushState.bytesSinceSnapshot >= LogLimits.snapshotInterval {
             try takeProducerSnapshot(at: logEndOffset)
         }
-        // A power failure must never tear the metadata log's epoch checkpoint, because no guard protects that log.
         return makeFlushRequest(
             isCheckpoint: true, files: unsyncedFiles(beside: flushState.waitingForCheckpoint),
-            paths: areEpochsSaved ? [] : [try writeEpochs(isDurable: partition == .metadata)])
+            paths: areEpochsSaved ? [] : [try writeEpochs(isDurable: false)])
     }
 
     /// Records that the flush request's files and directories were synced. Returns true if the durable offset advanced.

@@ -3,11 +3,12 @@ public import Model
 internal import Ports
 internal import Records
 
-/// Appends to a log whose leader epoch checkpoint must match its batches at every moment (decision 0508). Apache Kafka
-/// opens the metadata log before a guard can stop it.
+/// Appends to a log whose leader epoch checkpoint must match its batches whenever the process ends (decision 0508).
+/// Apache Kafka opens the metadata log before a guard can stop it.
 extension PartitionLog {
-    /// Like `append(replicated:now:)`, but first durably replaces the leader epoch checkpoint if that file would not
-    /// describe the new batches. Blocks on disk I/O for the first batch of an epoch, and after a truncation.
+    /// Like `append(replicated:now:)`, but first replaces the leader epoch checkpoint if that file would not describe
+    /// the new batches. The next checkpoint syncs the file. A sync in this method would block the Raft driver, and
+    /// would prevent elections on slow disks.
     ///
     /// A crash can leave entries at or beyond the log end offset. Kafka and Martlet remove such entries at startup.
     public func appendAfterSavingEpochs(
@@ -18,18 +19,17 @@ extension PartitionLog {
         for header in try checkedHeaders(bytes) {
             next.assign(header.partitionLeaderEpoch, at: header.baseOffset)
         }
-        guard next != epochs || !areEpochsSaved else {
-            return try append(replicated: bytes, now: now)
+        if next != epochs || !areEpochsSaved {
+            try ensureFilesExist()
+            let file = LeaderEpochFile(in: directory, on: fileSystem)
+            if try file.file.read() != LeaderEpochFile.render(next.entries) {
+                // The file stays unsaved until a checkpoint syncs it. If the append fails, the next append therefore
+                // compares the file again.
+                flushState.epochsChanged += 1
+                try onDisk { () throws(FileError) in try file.write(next.entries, isDurable: false)
+                }
+            }
         }
-        try ensureFilesExist()
-        // Sync a truncation first. A power failure could otherwise restore batches whose epochs the new file lacks.
-        if isTruncationUnsynced { try complete(prepareFlush()) }
-        // If the append fails, the file differs from the cache, and the next append must replace the file again.
-        flushState.epochsChanged += 1
-        let file = LeaderEpochFile(in: directory, on: fileSystem)
-        try onDisk { () throws(FileError) in try file.write(next.entries, isDurable: true) }
-        let result = try append(replicated: bytes, now: now)
-        if epochs == next { flushState.epochsSaved = flushState.epochsChanged }
-        return result
+        return try append(replicated: bytes, now: now)
     }
 }

@@ -318,9 +318,9 @@ public final class SimulatedNode: @unchecked Sendable {
         ended()
     }
 
-    private func ended() {
+    private func ended(hasLostPower: Bool = false) {
         disk.cancelPowerFailure()
-        if !isDuplicate { checker.processEnded(on: id, disk) }
+        if !isDuplicate { checker.processEnded(on: id, disk, hasLostPower: hasLostPower) }
         process = nil
         isServing = false
         isController = false
@@ -352,7 +352,7 @@ public final class SimulatedNode: @unchecked Sendable {
         network.hostStopped(host)
         process.end()
         disk.losePower()
-        ended()
+        ended(hasLostPower: true)
     }
 
     /// Schedules a power loss in the middle of an event, after `count` more disk operations.
@@ -364,7 +364,7 @@ public final class SimulatedNode: @unchecked Sendable {
             network.hostStopped(host)
             process.end()
             disk.losePower()
-            ended()
+            ended(hasLostPower: true)
         }
     }
 
