@@ -270,7 +270,8 @@ class Limits(ClusterTest):
                     self.assertEqual(client.recv(1), b"")
 
     def test_a_follower_reconnects_while_clients_exhaust_max_connections(self):
-        self.follower_rejoins_during_a_flood("connection_limit", 1000, max_connections=50)
+        # All clients have the same address, so they reach the limit for one address first.
+        self.follower_rejoins_during_a_flood("connection_limit_per_ip", 1000, max_connections=50)
 
     def test_a_follower_reconnects_while_clients_exhaust_the_file_descriptors(self):
         self.follower_rejoins_during_a_flood("file_descriptors", 500)
