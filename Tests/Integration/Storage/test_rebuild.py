@@ -53,7 +53,7 @@ class Rebuild(unittest.TestCase):
         topic.leader.start()
         topic.wait_for(leader=2, isr={1, 2})
         topic.throttle_copies(False)
-        topic.tool("leader-election", "--election-type", "preferred", "--all-topic-partitions")
+        topic.tool("leader-election", "--election-type", "preferred", "--topic", topic.name, "--partition", "0")
         topic.wait_for_event("replicaRebuilt")
         # After an unclean election, the leader may lack records of the replaced log.
         topic.wait_for_event("recordsSetAside partition=table-0 reason=log-reset")
