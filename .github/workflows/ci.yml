@@ -37,3 +37,31 @@ jobs:
             .build/*.log
             .build/logs
           include-hidden-files: true
+
+  test-arm64:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 60
+    container:
+      image: swift:6.3.1-bookworm
+      options: --init --privileged
+    steps:
+      - name: Install make
+        run: apt-get update -qq && apt-get install -y -qq --no-install-recommends make
+      - uses: actions/checkout@v4
+      - name: Test the broker, the client and the tools
+        run: make test RERUN=1
+
+  # The README's first command compiles Martlet inside this stage, which no other job runs.
+  dockerfile:
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v4
+      - name: Build the compile stage of the Dockerfile
+        run: docker build --file docker/Dockerfile --target build --tag martlet-build .
+      - name: Run the compiled binary
+        run: docker run --rm martlet-build /src/martlet version
