@@ -27,4 +27,16 @@ public struct PEMCredentials: Sendable {
             (identity == nil) == (settings.keyStore == nil)
         else { throw TLSError("OpenSSL could not convert the key store or trust store to PEM") }
     }
+
+    /// Generates a certificate authority, and a key and certificate for `localhost` and the loopback addresses. The
+    /// authority's key is discarded, so a client that trusts the authority trusts no other certificate.
+    public init(generatingForLoopbackValidForDays days: Int32) throws(TLSError) {
+        let generated = unsafe ctls_generate_loopback_credentials(days)
+        // SAFETY: `text` frees the returned strings.
+        trusted = unsafe TLSStream.text(generated.trusted)
+        identity = unsafe TLSStream.text(generated.identity)
+        guard trusted != nil, identity != nil else {
+            throw TLSError("OpenSSL could not generate a certificate")
+        }
+    }
 }

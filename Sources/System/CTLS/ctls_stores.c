@@ -1,4 +1,5 @@
 #include "ctls.h"
+#include "ctls_text.h"
 
 #include <openssl/evp.h>
 #include <openssl/pem.h>
@@ -28,8 +29,7 @@ long ctls_decrypt_triple_des(const uint8_t *key_and_iv, const uint8_t *bytes, si
 
 // MARK: Export
 
-/// Frees `output`, and returns a copy of its text if `is_written` is set.
-static char *take_text(BIO *output, int is_written) {
+char *ctls_take_text(BIO *output, int is_written) {
     char *bytes = NULL;
     long size = is_written ? BIO_get_mem_data(output, &bytes) : 0;
     char *text = size > 0 ? strndup(bytes, (size_t)size) : NULL;
@@ -45,7 +45,7 @@ char *ctls_export_trusted(ctls_context *context) {
         is_written = PEM_write_bio_X509(output, sk_X509_value(certificates, i));
     }
     sk_X509_pop_free(certificates, X509_free);
-    return take_text(output, is_written);
+    return ctls_take_text(output, is_written);
 }
 
 char *ctls_export_identity(ctls_context *context) {
@@ -59,5 +59,5 @@ char *ctls_export_identity(ctls_context *context) {
     for (int i = 0; is_written && i < sk_X509_num(chain); i++) {
         is_written = PEM_write_bio_X509(output, sk_X509_value(chain, i));
     }
-    return take_text(output, is_written);
+    return ctls_take_text(output, is_written);
 }

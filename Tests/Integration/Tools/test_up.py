@@ -314,10 +314,10 @@ class FixtureTestCase(Page):
         until(lambda: not self.processes(), "all processes have ended")
         self.assertEqual([name for name in os.listdir(self.temporary) if name.startswith("martlet-")], [])
 
-    def example(self, language, name):
-        """Writes the example of docs/test-fixtures.md to a file."""
+    def example(self, language, name, index=0):
+        """Writes the example of docs/test-fixtures.md in one language to a file. `index` chooses among several."""
         with open(os.path.join(ROOT, "docs", "test-fixtures.md")) as page:
-            (code,) = re.findall(rf"(?ms)^```{language}\n(.*?)^```$", page.read())
+            code = re.findall(rf"(?ms)^```{language}\n(.*?)^```$", page.read())[index]
         self.write(name, code)
         return code
 
@@ -363,6 +363,35 @@ class Fixture(FixtureTestCase):
         process.terminate()
         self.assertEqual((process.wait(LIMIT), process.stdout.read(), process.stderr.read()), (0, "", ""))
         self.assert_nothing_is_left()
+
+    def test_a_fixture_with_sasl_and_tls_accepts_only_its_generated_credentials(self):
+        cluster = self.description(self.start("--nodes", "1", "--sasl", "--tls"))
+        security = cluster["security"]
+        self.assertEqual((security["protocol"], security["username"]), ("SASL_SSL", "app"))
+        topics = ["topics", "--bootstrap-server", cluster["bootstrapServers"], "--list", "--command-config"]
+        run(*topics, security["clientConfigFile"])
+        with open(security["clientConfigFile"]) as file:
+            self.write("wrong.properties", file.read().replace(security["password"], "wrong"))
+        rejected = run(*topics, os.path.join(self.directory, "wrong.properties"), check=False)
+        self.assertRegex(rejected.stdout + rejected.stderr, "(?i)authentication failed")
+        schema = urllib.request.Request(
+            cluster["schemaRegistryUrl"] + "/subjects/orders-value/versions",
+            json.dumps({"schema": '"string"'}).encode(),
+            {"Content-Type": "application/json"},
+        )
+        with urllib.request.urlopen(schema, timeout=LIMIT) as response:
+            self.assertEqual(json.load(response)["id"], 1)
+
+    def test_a_fixture_becomes_ready_if_overrides_make_its_listener_require_sasl(self):
+        module = "org.apache.kafka.common.security.plain.PlainLoginModule"
+        settings = [
+            "listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+            "sasl.enabled.mechanisms=PLAIN",
+            "sasl.mechanism.inter.broker.protocol=PLAIN",
+            f'listener.name.plaintext.plain.sasl.jaas.config={module} required username="a" password="b" user_a="b";',
+        ]
+        cluster = self.description(self.start("--nodes", "1", *(f"--override={setting}" for setting in settings)))
+        self.assertEqual((cluster["security"]["username"], cluster["security"]["password"]), ("a", "b"))
 
     def test_the_ports_of_a_killed_node_stay_bound_until_the_node_restarts(self):
         cluster = self.description(self.start("--nodes", "1"))
@@ -518,6 +547,23 @@ def test_cluster_keeps_its_data_and_ports_when_all_nodes_restart(kafka_cluster):
         kafka_cluster.kill(4)
 
 
+@pytest.mark.parametrize("kafka_options", [{"sasl": True}, {"tls": True}])
+def test_secured_cluster_creates_topics_and_fails_over(kafka_cluster):
+    kafka_cluster.create_topic("orders", partitions=2)
+    with pytest.raises(martlet.ClusterError, match="already exists"):
+        kafka_cluster.create_topic("orders")
+    killed = kafka_cluster.leader_of("orders", partition=1)
+    kafka_cluster.kill(killed)
+    assert kafka_cluster.leader_of("orders", partition=1) != killed
+    assert "orders" in Producer(kafka_cluster.client_settings).list_topics(timeout=30).topics
+
+
+@pytest.mark.parametrize("topic", ["first", "second"])
+def test_shared_node_keeps_the_topics_of_earlier_tests(kafka_session_broker, topic):
+    kafka_session_broker.create_topic(topic)
+    assert kafka_session_broker.leader_of("first", timeout=0) == 1
+
+
 def test_failure(kafka_cluster):
     assert False
 
@@ -560,6 +606,16 @@ class PytestPlugin(FixtureTestCase):
     def test_the_python_examples_pass(self):
         self.example("python", "test_application.py")
         self.assertRegex(self.pytest()[1], "= 2 passed in")
+
+    def test_the_python_example_with_a_login_passes(self):
+        self.example("python", "test_application.py", index=1)
+        self.assertRegex(self.pytest()[1], "= 1 passed in")
+
+    def test_kafka_options_enable_sasl_or_tls_for_a_cluster(self):
+        self.assertRegex(self.application_tests("test_secured_")[1], r"= 2 passed, \d+ deselected in")
+
+    def test_kafka_session_broker_lasts_for_the_whole_test_run(self):
+        self.assertRegex(self.application_tests("test_shared_")[1], r"= 2 passed, \d+ deselected in")
 
     def test_kafka_broker_is_a_new_node_with_transactions_groups_and_a_registry(self):
         self.assertRegex(self.application_tests("test_broker_")[1], r"= 4 passed, \d+ deselected in")

@@ -60,6 +60,14 @@ char *ctls_export_trusted(ctls_context *context);
 /// Returns the unencrypted private key and its certificate chain as PEM text, or null if there is no key.
 char *ctls_export_identity(ctls_context *context);
 
+/// The PEM texts of a certificate authority's certificate, and of a private key with its certificate.
+typedef struct {
+    char *trusted, *identity;
+} ctls_credentials;
+/// Generates a certificate authority, and a key with a certificate for `localhost` and the loopback addresses. Both
+/// certificates are valid for `days` days. The authority's key is discarded. A text is null after a failure.
+ctls_credentials ctls_generate_loopback_credentials(int days);
+
 // The obsolete algorithms that protect JKS and JCEKS stores.
 
 /// Writes 20 bytes to `digest`.

@@ -9,7 +9,7 @@ extension LocalClusterLayout {
     private static let logTailLines = 20
 
     /// Returns the JSON document with the addresses and the files of the cluster.
-    func fixtureDocument(hasRegistry: Bool) -> JSONValue {
+    func fixtureDocument(_ access: LocalClusterAccess, hasRegistry: Bool) -> JSONValue {
         let descriptions = zip(nodes, servers).map { node, address -> JSONValue in
             [
                 "id": node.id, "address": address.description, "httpUrl": httpURL(of: node),
@@ -19,7 +19,7 @@ extension LocalClusterLayout {
         return [
             "bootstrapServers": bootstrapServers,
             "schemaRegistryUrl": hasRegistry ? registryURL : nil, "directory": directory,
-            "nodes": descriptions,
+            "security": access.document, "nodes": descriptions,
         ]
     }
 

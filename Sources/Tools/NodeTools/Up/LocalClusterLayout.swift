@@ -36,6 +36,8 @@ struct LocalClusterLayout: Sendable {
     /// The nodes of all sites.
     private(set) var nodes: [Node]
     private(set) var siteCount = 1
+    /// The security protocol of the client listeners, which `--sasl` and `--tls` select.
+    var security = SecurityProtocol.plaintext
 
     static let siteNames = ["a", "b"]
     /// The highest node ID. The limit exists because the user kills or restarts a node by pressing its digit.
@@ -108,7 +110,7 @@ struct LocalClusterLayout: Sendable {
     /// The options of `martlet up` that select this layout, except for the directory.
     var options: String {
         "--nodes \(nodeCount) --base-port \(basePort)"
-            + (siteCount > 1 ? " --sites \(siteCount)" : "")
+            + (siteCount > 1 ? " --sites \(siteCount)" : "") + Self.options(for: security)
     }
 
     /// Makes a path absolute, so that a node can be started from any working directory.
@@ -146,17 +148,23 @@ struct LocalClusterLayout: Sendable {
     private var markerContent: String {
         "nodes=\(nodeCount)\nbase.port=\(basePort)\ndirectory=\(directory)\n"
             + (siteCount > 1 ? "sites=\(siteCount)\n" : "")
+            + (security == .plaintext ? "" : "security.protocol=\(security.name)\n")
     }
 
-    /// Throws if the cluster's directory was created with other nodes, sites or ports, because the stored voter sets
-    /// depend on these values.
+    /// Throws if the cluster's directory was created with other nodes, sites, ports or security, because the stored
+    /// voter sets and configuration files depend on these values.
     func checkMarkerFile(_ host: ToolContext) throws(ToolFailure) {
         guard host.fileSystem.exists(markerPath) else { return }
         let properties = try host.properties(ofFile: markerPath)
         let nodes = properties["nodes"] ?? "?"
         let port = properties["base.port"] ?? "?"
         let sites = properties["sites"].map { " --sites \($0)" } ?? ""
-        let stored = "--nodes \(nodes) --base-port \(port)\(sites)"
+        let security = SecurityProtocol.allCases.first {
+            $0.name == properties["security.protocol"]
+        }
+        let stored =
+            "--nodes \(nodes) --base-port \(port)\(sites)"
+            + Self.options(for: security ?? .plaintext)
         guard stored == options else {
             throw .failed(
                 "\(directory) holds a cluster created with \(stored): pass the same values, or "
@@ -224,13 +232,16 @@ struct LocalClusterLayout: Sendable {
                 id: BrokerID(node.id), host: hostName, port: node.controllerPort,
                 directoryID: DirectoryID(UUID.random { entropy.next() }))
         }
+        let generated = try generateCredentials(host, entropy: entropy)
         return try nodes.map { node throws(ToolFailure) in
-            try host.write(configuration(of: node), to: node.configuration, in: node.directory)
+            try host.write(
+                configuration(of: node) + generated.settings, to: node.configuration,
+                in: node.directory)
             return StorageFormatter(
                 clusterID: clusterID, nodeID: BrokerID(node.id), directories: [node.data],
                 metadataDirectory: node.data, controllerListener: "CONTROLLER",
                 initialControllers: controllers, levels: BootstrapRecords.levels,
-                ignoresFormatted: false)
+                credentials: generated.scramCredentials, ignoresFormatted: false)
         }
     }
 
@@ -244,6 +255,7 @@ struct LocalClusterLayout: Sendable {
             let text = try host.text(ofFile: node.configuration)
                 .replacing("=\(previous)/node-", with: "=\(directory)/node-")
                 .replacing(",\(previous)/node-", with: ",\(directory)/node-")
+                .replacing("=\(previous)/tls/", with: "=\(directory)/tls/")
                 .replacing(Self.storageURL(in: previous), with: Self.storageURL(in: directory))
             try host.write(text, to: node.configuration, in: node.directory)
         }
@@ -293,8 +305,8 @@ struct LocalClusterLayout: Sendable {
             # Node \(node.id) of a cluster of \(nodeCount), written by `martlet up`.
             process.roles=broker,controller
             node.id=\(node.id)
-            listeners=PLAINTEXT://\(hostName):\(node.clientPort),CONTROLLER://\(hostName):\(node.controllerPort)
-            advertised.listeners=PLAINTEXT://\(hostName):\(node.clientPort)
+            listeners=\(security.name)://\(hostName):\(node.clientPort),CONTROLLER://\(hostName):\(node.controllerPort)
+            advertised.listeners=\(security.name)://\(hostName):\(node.clientPort)
             controller.listener.names=CONTROLLER
             controller.quorum.bootstrap.servers=\(controllers)
             log.dirs=\(node.data)

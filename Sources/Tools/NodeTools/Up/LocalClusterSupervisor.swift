@@ -37,6 +37,7 @@ struct LocalClusterSupervisor {
     private static let killedCode: Int32 = 137
 
     private let plan: LocalClusterLayout
+    private let access: LocalClusterAccess
     private let program: String
     /// The `property=value` pairs that override the nodes' configuration files.
     private let overrides: [String]
@@ -59,16 +60,18 @@ struct LocalClusterSupervisor {
     private var exitCode = ExitCode.success
 
     init(
-        plan: LocalClusterLayout, program: String, overrides: [String], host: ToolContext,
+        plan: LocalClusterLayout, access: LocalClusterAccess, program: String, overrides: [String],
+        host: ToolContext,
         runtime: ClientRuntime, parent: Int32
     ) {
         self.plan = plan
+        self.access = access
         self.program = program
         self.overrides = overrides
         self.host = host
         self.runtime = runtime
         self.parent = parent
-        registries = plan.sites.map { LocalSchemaRegistry($0) }
+        registries = plan.sites.map { LocalSchemaRegistry($0, access) }
         changes = plan.sites.map { _ in ClusterChangeTracker() }
     }
 
@@ -145,7 +148,7 @@ struct LocalClusterSupervisor {
     }
 
     private func watchCluster(_ plan: LocalClusterLayout, site: Int) -> Task<Void, Never> {
-        var client = ClientConfiguration(bootstrapServers: plan.servers)
+        var client = access.client(of: plan)
         client.operationTimeout = ClusterProbe.defaultTimeout
         let probe = ClusterProbe(client, runtime: runtime, topics: .all)
         return Task { [feed = events.continuation, count = plan.nodeCount] in
@@ -307,8 +310,9 @@ struct LocalClusterSupervisor {
             hasStarted = true
             guard !plan.isFixture else { return announceFixture() }
             var mirrorLines: [String] = []
-            do { mirrorLines = try await LocalMirror(plan)?.create(on: host, runtime) ?? [] } catch
-            {
+            do {
+                mirrorLines = try await LocalMirror(plan, access)?.create(on: host, runtime) ?? []
+            } catch {
                 report(error)
             }
             let addresses = plan.sites.indices.flatMap { addressLines(ofSite: $0, after: elapsed) }
@@ -335,7 +339,7 @@ struct LocalClusterSupervisor {
             "In other terminals, run: export \(BootstrapServers.variable)=\(servers)",
             "Web console, on any node: \(cluster.nodes.map(cluster.httpURL).joined(separator: " "))",
             registries[site].summary,
-        ].map { prefix(ofSite: site) + $0 }
+        ].map { prefix(ofSite: site) + $0 } + access.summary
     }
 
     /// Prints one line of JSON, from which a test reads the addresses of the ready cluster. This method also stops the
@@ -344,7 +348,8 @@ struct LocalClusterSupervisor {
         for watch in clusterWatches { watch.cancel() }
         let registry = registries[0]
         if registry.instance == nil { host.output.error(registry.summary) }
-        host.output.progress([plan.fixtureDocument(hasRegistry: registry.instance != nil).rendered])
+        let document = plan.fixtureDocument(access, hasRegistry: registry.instance != nil)
+        host.output.progress([document.rendered])
     }
 
     /// Prints lines for a user. The standard output of a test fixture is reserved for its line of JSON.

@@ -16,12 +16,14 @@ struct LocalMirror {
 
     private let source: LocalClusterLayout
     private let destination: LocalClusterLayout
+    private let access: LocalClusterAccess
 
     /// Returns nil if the layout has only one site.
-    init?(_ plan: LocalClusterLayout) {
+    init?(_ plan: LocalClusterLayout, _ access: LocalClusterAccess) {
         let sites = plan.sites
         guard sites.count == 2 else { return nil }
         (source, destination) = (sites[0], sites[1])
+        self.access = access
     }
 
     /// Creates the mirror at the first start of the sites, and returns the lines to print. A later start changes
@@ -53,10 +55,11 @@ struct LocalMirror {
     private func attemptToCreate(_ runtime: ClientRuntime) async -> ClientError? {
         let create = ClusterMirrorCommand(
             actionCode: ClusterMirrorAction.create.rawValue, mirrorName: Self.name,
-            properties: [.init(name: "bootstrap.servers", value: source.bootstrapServers)])
+            properties: [.init(name: "bootstrap.servers", value: source.bootstrapServers)]
+                + access.properties.map { .init(name: $0.name, value: $0.value) })
         let start = ClusterMirrorCommand(
             actionCode: ClusterMirrorAction.start.rawValue, mirrorName: Self.name, topics: [".*"])
-        let client = ClientConfiguration(bootstrapServers: destination.servers)
+        let client = access.client(of: destination)
         for command in [create, start] {
             do throws(ClientError) {
                 _ = try await withTemporaryAdmin(client, runtime, timeout: Self.timeout) {

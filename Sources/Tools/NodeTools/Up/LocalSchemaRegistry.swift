@@ -12,11 +12,12 @@ struct LocalSchemaRegistry {
     let summary: String
     let instance: RegistryInstance?
 
-    init(_ plan: LocalClusterLayout) {
+    init(_ plan: LocalClusterLayout, _ access: LocalClusterAccess) {
         var properties = Properties()
         properties["listeners"] =
             "http://\(LocalClusterLayout.loopbackAddress):\(plan.registryPort)"
         properties["kafkastore.bootstrap.servers"] = plan.bootstrapServers
+        for (name, value) in access.properties { properties["kafkastore." + name] = value }
         properties["kafkastore.topic.replication.factor"] = String(min(plan.nodeCount, 3))
         // The responses describe all failures, and the terminal is reserved for the cluster's events.
         let logging = Logging(level: .off, clock: { SystemClock.wall() }, sink: { _ in })

@@ -33,6 +33,11 @@ package enum UpCommand: Tool {
             "Run a cluster for a test, on free ports and in a temporary directory, until the parent "
                 + "process exits. Print one line of JSON when the cluster is ready."),
         Flag("override", .values("property=value"), "Override a setting on every node."),
+        Flag(
+            "sasl",
+            "Require clients to log in with PLAIN or SCRAM, as the user app with a generated password."
+        ),
+        Flag("tls", "Require clients to use TLS, with a generated certificate authority."),
         Flag("tiered", "Enable tiered storage, with the directory remote-storage in --dir."),
         Flag("kill", .value("node"), "Kill a node of the cluster that runs in --dir (SIGKILL)."),
         Flag("start", .value("node"), "Restart a stopped node of the cluster that runs in --dir."),
@@ -53,9 +58,10 @@ package enum UpCommand: Tool {
     ) async throws(ToolFailure) -> Int32 {
         let count = Int(try arguments.number("nodes", in: 1...9) ?? 3)
         let siteCount = Int(try arguments.number("sites", in: 1...2) ?? 1)
-        for other in ["fixture", "tiered", "restore"] where siteCount > 1 {
+        for other in ["fixture", "tiered", "restore", "sasl", "tls"] where siteCount > 1 {
             try arguments.checkMutuallyExclusive("sites", other)
         }
+        for other in ["sasl", "tls"] { try arguments.checkMutuallyExclusive("restore", other) }
         guard count * siteCount <= LocalClusterLayout.nodeIDMax else {
             throw .usage(
                 "With two sites, --nodes can be at most \(LocalClusterLayout.nodeIDMax / 2).")
@@ -77,9 +83,10 @@ package enum UpCommand: Tool {
             try await request.submit(nodes: ids, in: directory, on: host)
             return ExitCode.success
         }
-        let plan = LocalClusterLayout(
+        var plan = LocalClusterLayout(
             nodeCount: count, siteCount: siteCount, basePort: UInt16(basePort), directory: directory
         )
+        plan.security = securityProtocol(arguments)
         try plan.checkMarkerFile(host)
         try checkNoNodeIsRunning(plan, arguments, on: host)
         let runtime = try host.runtime()
@@ -87,6 +94,15 @@ package enum UpCommand: Tool {
         defer { ports.release() }
         try ports.reservePorts(of: plan)
         return try await supervise(plan, arguments, runtime, on: host)
+    }
+
+    private static func securityProtocol(_ arguments: Arguments) -> SecurityProtocol {
+        switch (arguments.has("sasl"), arguments.has("tls")) {
+        case (false, false): .plaintext
+        case (false, true): .ssl
+        case (true, false): .saslPlaintext
+        case (true, true): .saslSSL
+        }
     }
 
     /// Returns the node, or the nodes of the site, that a flag such as `--kill` names.
@@ -124,8 +140,9 @@ package enum UpCommand: Tool {
         }
         let outcome: Result<Int32, ToolFailure>
         do throws(ToolFailure) {
-            let plan = try LocalClusterLayout(
+            var plan = try LocalClusterLayout(
                 nodeCount: nodeCount, directory: directory, freePort: ports.reserveFreePort)
+            plan.security = securityProtocol(arguments)
             outcome = .success(try await supervise(plan, arguments, runtime, on: host))
         } catch {
             outcome = .failure(error)
@@ -154,8 +171,10 @@ package enum UpCommand: Tool {
         }
         try plan.prepare(host, entropy: runtime.entropy, now: SystemClock.wall())
         if arguments.has("tiered") { try plan.enableTieredStorage(host) }
+        let overrides = arguments.values("override")
+        let access = try LocalClusterAccess(plan, overrides: overrides, on: host)
         var supervisor = LocalClusterSupervisor(
-            plan: plan, program: program, overrides: arguments.values("override"), host: host,
+            plan: plan, access: access, program: program, overrides: overrides, host: host,
             runtime: runtime, parent: parent)
         return await supervisor.run()
     }

@@ -1,13 +1,13 @@
-internal import Bytes
+package import Bytes
 internal import Cryptography
-internal import InternalRecords
+package import InternalRecords
 internal import Model
-internal import ToolKit
+package import ToolKit
 
 /// A SCRAM credential from `--add-scram`, such as `SCRAM-SHA-256=[name=ann,password=secret]`, which is stored at format
 /// time (KIP-900). Nodes that authenticate to each other with SCRAM need credentials before the cluster is running.
-struct BootstrapScramCredential {
-    let record: UserScramCredentialRecord
+package struct BootstrapScramCredential {
+    package let record: UserScramCredentialRecord
 
     static let syntaxHelp =
         "SCRAM-SHA-256=[name=ann,iterations=4096,password=…], or instead of the password "
@@ -16,7 +16,7 @@ struct BootstrapScramCredential {
     /// Parses one value of `--add-scram`.
     ///
     /// - Parameter newSalt: Generates a salt for a password that is given without one.
-    init(_ text: String, newSalt: () -> SharedBytes) throws(ToolFailure) {
+    package init(_ text: String, newSalt: () -> SharedBytes) throws(ToolFailure) {
         let parts = text.split(separator: "=", maxSplits: 1)
         guard parts.count == 2, let mechanism = ScramMechanism(name: String(parts[0])),
             parts[1].hasPrefix("["), parts[1].hasSuffix("]")

@@ -14,6 +14,7 @@ import time
 from typing import Callable, ClassVar, TypeVar
 
 from . import binary, metadata
+from .security import Security
 
 # `martlet up` reports a failed start after 60 seconds, so this limit is reached only if that process hangs.
 _START_TIMEOUT_SECONDS = 90
@@ -44,8 +45,9 @@ class Node:
 class Cluster:
     """A cluster of `nodes` nodes on free ports and in a temporary directory. The node IDs start at 1.
 
-    `settings` overrides broker settings on every node. The constructor returns when the cluster is ready. The cluster
-    ends with `stop`, at the end of a `with` block, or when this process exits.
+    `settings` overrides broker settings on every node. `sasl` and `tls` make the cluster require a login and
+    encryption, with the generated credentials in `security`. The constructor returns when the cluster is ready. The
+    cluster ends with `stop`, at the end of a `with` block, or when this process exits.
     """
 
     #: The clusters that this process has started and not stopped yet.
@@ -55,16 +57,21 @@ class Cluster:
     bootstrap_servers: str
     #: The nodes by their ID.
     nodes: dict[int, Node]
+    #: The credentials for clients, or None if the cluster uses neither SASL nor TLS.
+    security: Security | None
 
-    def __init__(self, nodes: int = 3, settings: dict[str, str] | None = None) -> None:
+    def __init__(
+        self, nodes: int = 3, settings: dict[str, str] | None = None, *, sasl: bool = False, tls: bool = False
+    ) -> None:
         self._binary = binary.path()
         self._errors = tempfile.TemporaryFile("a+", errors="replace")
         # The IDs of the nodes that are killed or frozen.
         self._unavailable: set[int] = set()
-        overrides = [f"--override={name}={value}" for name, value in (settings or {}).items()]
+        options = [f"--override={name}={value}" for name, value in (settings or {}).items()]
+        options += ["--sasl"] * sasl + ["--tls"] * tls
         # In a session of its own, `martlet up` outlives a signal to the test's process group and deletes its directory.
         self._process = subprocess.Popen(
-            [self._binary, "up", "--fixture", "--nodes", str(nodes), *overrides],
+            [self._binary, "up", "--fixture", "--nodes", str(nodes), *options],
             stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE,
             stderr=self._errors,
@@ -80,6 +87,8 @@ class Cluster:
         for node in description["nodes"]:
             host, _, port = node["address"].rpartition(":")
             self.nodes[node["id"]] = Node(node["id"], host, int(port), node["httpUrl"], node["log"])
+        members = ("protocol", "mechanism", "username", "password", "caFile", "clientConfigFile")
+        self.security = description["security"] and Security(*(description["security"][name] for name in members))
         self._directory = description["directory"]
         self._schema_registry_url = description["schemaRegistryUrl"]
         Cluster.running.append(self)
@@ -99,6 +108,45 @@ class Cluster:
         if self._schema_registry_url is None:
             raise ClusterError(self._error_output())
         return self._schema_registry_url
+
+    @property
+    def client_settings(self) -> dict[str, str]:
+        """The addresses and the credentials, with the setting names of librdkafka and confluent-kafka."""
+        settings = {"bootstrap.servers": self.bootstrap_servers}
+        if self.security:
+            settings["security.protocol"] = self.security.protocol
+            settings["sasl.mechanism"] = self.security.mechanism
+            settings["sasl.username"] = self.security.username
+            settings["sasl.password"] = self.security.password
+            settings["ssl.ca.location"] = self.security.ca_file
+        return {name: value for name, value in settings.items() if value is not None}
+
+    def create_topic(
+        self,
+        name: str,
+        partitions: int = 1,
+        replication_factor: int | None = None,
+        configs: dict[str, str] | None = None,
+    ) -> None:
+        """Creates a topic, and returns when all available nodes know the leader of each partition.
+
+        The default replication factor is the number of nodes, but at most 3. Raises ClusterError if the topic exists.
+        """
+        arguments = ["topics", "--create", f"--topic={name}", f"--partitions={partitions}"]
+        arguments += ["--bootstrap-server", ",".join(f"{node.host}:{node.port}" for node in self._available_nodes())]
+        arguments += [f"--config={key}={value}" for key, value in (configs or {}).items()]
+        if replication_factor is not None:
+            arguments.append(f"--replication-factor={replication_factor}")
+        if self.security:
+            arguments += ["--command-config", self.security.client_config_file]
+        self._run(arguments)
+
+        def all_have_leaders() -> bool | None:
+            known = [[leader for leader in view.values() if leader >= 0] for view in self._leaders_by_node(name)]
+            return all(len(leaders) >= partitions for leaders in known) or None
+
+        problem = f"A partition of the new topic {name!r} has no leader after {_TIMEOUT_SECONDS} s."
+        _wait_for(all_have_leaders, _TIMEOUT_SECONDS, problem)
 
     def kill(self, node: int) -> None:
         """Kills a node with SIGKILL, and returns when its process has exited."""
@@ -133,9 +181,8 @@ class Cluster:
         """
 
         def agreed_leader() -> int | None:
-            available = self._available_nodes()
-            leaders = {metadata.partition_leaders((node.host, node.port), topic).get(partition) for node in available}
-            return next((node.id for node in available if leaders == {node.id}), None)
+            leaders = {view.get(partition) for view in self._leaders_by_node(topic)}
+            return next((node.id for node in self._available_nodes() if leaders == {node.id}), None)
 
         problem = (
             f"Partition {partition} of topic {topic!r} has no available leader after {timeout} s. "
@@ -194,10 +241,20 @@ class Cluster:
     def _request(self, action: str, node: int) -> None:
         if node not in self.nodes:
             raise ClusterError(f"There is no node {node!r}. The node IDs are {sorted(self.nodes)}.")
-        command = [self._binary, "up", "--dir", self._directory, f"--{action}", str(node)]
-        done = subprocess.run(command, capture_output=True, text=True, timeout=_TIMEOUT_SECONDS)
+        self._run(["up", "--dir", self._directory, f"--{action}", str(node)])
+
+    def _run(self, arguments: list[str]) -> None:
+        try:
+            done = subprocess.run([self._binary, *arguments], capture_output=True, text=True, timeout=_TIMEOUT_SECONDS)
+        except subprocess.TimeoutExpired as error:
+            raise ClusterError(f"`martlet {arguments[0]}` has not finished after {_TIMEOUT_SECONDS} s.") from error
         if done.returncode != 0:
-            raise ClusterError(done.stderr)
+            raise ClusterError(done.stdout + done.stderr)
+
+    def _leaders_by_node(self, topic: str) -> list[dict[int, int]]:
+        """Returns the leaders of the topic's partitions according to each available node."""
+        nodes = self._available_nodes()
+        return [metadata.partition_leaders((node.host, node.port), topic, self.security) for node in nodes]
 
     def _available_nodes(self) -> list[Node]:
         return [node for node in self.nodes.values() if node.id not in self._unavailable]
