@@ -305,10 +305,23 @@ package final class ControlPlane {
         }
         lifecycle.shutdownCompleted = finish
         lifecycle.failed = { _ in finish() }
-        withdrawStoredRegistration { lifecycle.beginControlledShutdown() }
+        withdrawStoredRegistration { [weak self] in
+            self?.letFollowersCatchUp { lifecycle.beginControlledShutdown() }
+        }
         // A controller that cannot be reached must not keep a node from stopping.
         loop.scheduleTimer(at: loop.now + Self.controlledShutdownTimeout, finish)
         abortIfNoController(since: loop.now, finish)
+    }
+
+    /// Calls `completion` when every shard is ready to hand its leaderships over.
+    private func letFollowersCatchUp(then completion: @escaping () -> Void) {
+        var missing = shards.count
+        let shardDone = {
+            missing -= 1
+            if missing == 0 { completion() }
+        }
+        let bound = LoopBound(shardDone, on: loop)
+        for shard in shards { shard.post { $0.beginHandover { bound.post { $0() } } } }
     }
 
     /// Ends the controlled shutdown early if no controller is known for `controllerAbsenceMax`, for example when the

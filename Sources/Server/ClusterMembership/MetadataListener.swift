@@ -32,6 +32,8 @@ package protocol MetadataListener: AnyObject, SendableMetatype {
     func isolationChanged(to status: LeaderIsolationDetector.Status)
     /// Reports that the leadership of `topics` has moved away from an unresponsive broker.
     func refreshClients(of topics: Set<TopicID>, movedFrom leader: BrokerID, at time: Instant)
+    /// Lets the followers catch up before a controlled shutdown, and calls `done` within a short limit.
+    func beginHandover(_ done: @escaping () -> Void)
 
     /// The last known active controller.
     var controllerID: BrokerID? { get set }

@@ -100,6 +100,8 @@ extension Shard: MetadataListener {
 
     package func replaceImage(with image: MetadataImage) { context.image = image }
 
+    package func beginHandover(_ done: @escaping () -> Void) { appender.beginHandover(done) }
+
     package func snapshotLoaded() { replicaManager.placement.mustReconcile = true }
 
     package func advanceRestores(appliedByAll: Offset) -> (MetadataImage, RestoreProgress) {

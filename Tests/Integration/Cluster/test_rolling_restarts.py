@@ -1,13 +1,17 @@
 """Tests the checks that show an operator or an orchestrator when the next node may stop."""
 
+import itertools
 import time
 import unittest
 import urllib.error
 import urllib.request
 
+from confluent_kafka import Producer
+
 from support.cluster import Cluster, run
 from support.connect.databases import eventually
 from support.security.logins import NODE, LoginCluster
+from support.storage.backups import read
 
 TIMEOUT = 120
 
@@ -87,6 +91,43 @@ class NewCluster(unittest.TestCase):
             late.start()
             for node in cluster.nodes.values():
                 node.wait_ready(TIMEOUT)
+
+
+class Handover(unittest.TestCase):
+    def test_clean_restarts_keep_the_records_that_were_acknowledged_with_acks_1(self):
+        # An election of the preferred leader can still lose such records, as in Kafka.
+        with Cluster(3, auto_leader_rebalance_enable="false") as cluster:
+            cluster.start(TIMEOUT)
+            cluster.create_topic("orders", partitions=6)
+            producer = Producer({"bootstrap.servers": cluster.bootstrap, "acks": 1, "linger.ms": 0})
+            acknowledged, numbers = set(), itertools.count()
+
+            def delivered(error, record):
+                if not error:
+                    acknowledged.add(record.value())
+
+            def write_until(condition):
+                deadline = time.monotonic() + TIMEOUT
+                while not condition():
+                    self.assertLess(time.monotonic(), deadline)
+                    value = b"%d" % next(numbers)
+                    producer.produce("orders", value, value, on_delivery=delivered)
+                    producer.poll(0)
+                    time.sleep(0.001)
+
+            for node in cluster.nodes.values():
+                target = len(acknowledged) + 500
+                write_until(lambda: len(acknowledged) > target)
+                node.process.terminate()
+                write_until(lambda: node.process.poll() is not None)
+                self.assertEqual(producer.flush(TIMEOUT), 0)
+                node.start()
+                node.wait_ready(TIMEOUT)
+                run(
+                    "safe-to-stop", "--bootstrap-server", cluster.bootstrap, "--wait", str(TIMEOUT), timeout=2 * TIMEOUT
+                )
+            stored = {value for partition in range(6) for _, _, value in read(cluster, "orders", partition)}
+            self.assertEqual(acknowledged - stored, set())
 
 
 class PasswordRotation(unittest.TestCase):

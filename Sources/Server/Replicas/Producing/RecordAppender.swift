@@ -8,6 +8,8 @@ package final class RecordAppender {
     let replicaManager: ReplicaManager
     package let context: ShardContext
     var validationQueue = OffloadedValidationQueue()
+    /// True from the start of a controlled shutdown.
+    var isHandingOver = false
     /// The record appenders of all shards, including this one, by shard index. Set before the loops serve requests.
     package var peers: [LoopBound<RecordAppender>] = []
 
@@ -70,15 +72,24 @@ package final class RecordAppender {
             }
         }
         if !waiters.isEmpty {
-            if batch.acknowledgement == .leader {
-                waitForLease(waiters, of: waiting)
-            } else {
-                expire(waiters, of: waiting, at: batch.deadline)
-            }
+            limitWait(of: waiters, on: waiting, for: batch)
         }
         if !outcomes.isEmpty {
             let done = outcomes
             batch.operation.runCoalesced { $0.finished(done) }
+        }
+    }
+
+    /// Ends the wait of responses whose records are not committed in time.
+    private func limitWait(
+        of waiters: [DelayedProduce], on partitions: [Partition], for batch: ShardProduceRequest
+    ) {
+        guard batch.acknowledgement == .leader else {
+            return expire(waiters, of: partitions, at: batch.deadline)
+        }
+        guard isHandingOver else { return waitForLease(waiters, of: partitions) }
+        context.loop.scheduleTimer(at: context.loop.now + Self.handoverWaitMax) { [self] in
+            waitForLease(waiters.filter { !$0.isDone }, of: partitions)
         }
     }
 
@@ -88,7 +99,7 @@ package final class RecordAppender {
         switch acknowledgement {
         case .none: true
         // Read the clock again, because the write may have taken a long time.
-        case .leader: context.node.lease.isHeld(at: context.loop.clock)
+        case .leader: !isHandingOver && context.node.lease.isHeld(at: context.loop.clock)
         case .all: false
         }
     }

@@ -1,0 +1,30 @@
+internal import Model
+internal import Ports
+internal import ServerCore
+
+/// The handover of leadership before a controlled shutdown. A successor that lacks a record which was acknowledged with
+/// `acks=1` would lose that record, as in Kafka. The leader therefore lets its followers catch up first.
+extension RecordAppender {
+    /// The longest time for which a slow follower can delay the shutdown, or an `acks=1` response during the shutdown.
+    static let handoverWaitMax = Duration.milliseconds(500)
+    private static let handoverPollInterval = Duration.milliseconds(5)
+
+    /// Delays all later `acks=1` responses until their records are committed. Calls `done` when the records that were
+    /// acknowledged earlier are committed too, or after `handoverWaitMax`.
+    package func beginHandover(_ done: @escaping () -> Void) {
+        isHandingOver = true
+        waitUntilCommitted(
+            Array(replicaManager.partitions.values),
+            until: context.loop.now + Self.handoverWaitMax, done)
+    }
+
+    private func waitUntilCommitted(
+        _ partitions: [Partition], until deadline: Instant, _ done: @escaping () -> Void
+    ) {
+        let behind = partitions.filter { $0.uncommittedAckEnd > $0.highWatermark }
+        guard !behind.isEmpty, context.loop.now < deadline else { return done() }
+        context.loop.scheduleTimer(at: context.loop.now + Self.handoverPollInterval) { [self] in
+            waitUntilCommitted(behind, until: deadline, done)
+        }
+    }
+}
