@@ -13,11 +13,18 @@ public enum ConfigVariableResolver {
         try resolve(properties, environment: HostProcess.environment)
     }
 
+    /// Resolves the variables again while a process is running. A file that is being replaced can be empty or lack a
+    /// key for a moment, so this method also throws if a file yields no value.
+    public static func resolveAgain(_ properties: Properties) throws(ConfigError) -> Properties {
+        try resolve(properties, environment: HostProcess.environment, requiresValues: true)
+    }
+
     package static func resolve(
-        _ properties: Properties, environment: [String: String]
+        _ properties: Properties, environment: [String: String], requiresValues: Bool = false
     ) throws(ConfigError) -> Properties {
         var files: [String: Properties] = [:]
         return try properties.resolvingVariables { provider, path, key throws(ConfigError) in
+            let value: String?
             switch provider.providerType {
             case .environment:
                 guard path.isEmpty, try allows(provider, name: key) else { return nil }
@@ -25,12 +32,16 @@ public enum ConfigVariableResolver {
             case .file:
                 try check(provider, path)
                 if files[path] == nil { files[path] = try parsed(provider, path) }
-                return files[path]?[key]
+                value = files[path]?[key]
             case .directory:
                 guard !key.contains("/") else { return nil }
                 try check(provider, path)
-                return try text(provider, "\(path)/\(key)")
+                value = try text(provider, "\(path)/\(key)")
             }
+            guard !requiresValues || value?.isEmpty == false else {
+                throw problem(provider, path, "a path that has a value for \(key)")
+            }
+            return value
         }
     }
 

@@ -56,7 +56,7 @@ public final class ConsoleServer: Sendable {
             if let memory = settings.memoryBytesMax { limits.fit(into: memory) }
             let started = try HTTPServer(
                 host: port == nil ? nil : settings.boundHost, port: port ?? 0, tls: settings.tls,
-                limits: limits,
+                log: log, limits: limits,
                 onRejected: { [log] in
                     log.write(.warn, "consoleRequestRejected", peer: $0, ["cause": $1])
                 },

@@ -20,6 +20,9 @@ public struct NodeEnvironment: Sendable {
     public var identityProvider: (any IdentityProvider)?
     /// The registered schemas, for topics that validate schema IDs, or nil if the environment has no registry.
     public var schemaDirectory: (any SchemaDirectory)?
+    /// Reads the secret files that the node's properties refer to, and returns the resulting properties. The function
+    /// blocks on disk I/O. It is nil if the properties refer to no secret file.
+    public var resolveSecretFiles: (@Sendable () throws -> [String: String])?
     /// The absolute path of the directory in which relative paths start.
     public var workingDirectory = "/"
 

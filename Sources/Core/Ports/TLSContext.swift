@@ -47,14 +47,32 @@ public protocol TLSContext: AnyObject, Sendable {
     func reload(
         _ settings: TLSSettings, validateOnly: Bool,
         done: @escaping @Sendable (TLSReloadResult) -> Void)
+
+    /// Makes the context reload its key store and trust store within seconds after their files have changed. Call this
+    /// method at most once.
+    ///
+    /// - Parameter report: Called on any thread after a reload, and once for each new reason to reject the files.
+    func watchStores(report: @escaping @Sendable (TLSReloadResult) -> Void)
 }
 
 extension TLSContext {
     public var warnings: [String] { [] }
+
+    public func watchStores(report: @escaping @Sendable (TLSReloadResult) -> Void) {}
 }
 
 extension Transport {
     public func makeTLSContext(_ settings: TLSSettings) throws(TLSError) -> any TLSContext {
         throw TLSError("This transport does not support TLS")
+    }
+}
+
+extension TLSSettings {
+    /// These settings for a client or an HTTP server, whose renewed certificate may have other names. Only a broker's
+    /// listener has settings that forbid such a change.
+    public var allowingNameChanges: TLSSettings {
+        var settings = self
+        (settings.allowsDNChanges, settings.allowsSANChanges) = (true, true)
+        return settings
     }
 }

@@ -31,11 +31,11 @@ enum ServerStart {
 
     /// Runs the node and returns the process exit code.
     static func run(_ words: [String]) -> Int32 {
-        guard endWithSupervisor(), let properties = properties(words) else { return 1 }
+        guard endWithSupervisor(), let source = source(words) else { return 1 }
         let configuration: NodeConfiguration
         do {
             configuration = try NodeConfiguration.parse(
-                properties, hostName: LocalHost.canonicalName)
+                source.resolved, hostName: LocalHost.canonicalName)
         } catch {
             for problem in error.problems { printError("\(problem)") }
             return 1
@@ -56,7 +56,7 @@ enum ServerStart {
         defer { LogWriter.flush() }
         do {
             try HostProcess.raiseDescriptorLimit()
-            return try serve(configuration, properties, writer, metrics)
+            return try serve(configuration, source, writer, metrics)
         } catch let error as StartError {
             writer.write(error.description)
         } catch {
@@ -93,7 +93,7 @@ enum ServerStart {
             })
     }
 
-    private static func properties(_ words: [String]) -> Properties? {
+    private static func source(_ words: [String]) -> NodeProperties? {
         var words = words[...]
         guard let path = words.popFirst(), !path.hasPrefix("-") else {
             printError(usage)
@@ -111,7 +111,7 @@ enum ServerStart {
                 }
                 try properties.override(setting)
             }
-            return try JavaOptions.applyJAASFile(try ConfigVariableResolver.resolve(properties))
+            return try NodeProperties(properties)
         } catch {
             printError("\(path): \(error)")
             return nil
@@ -119,7 +119,7 @@ enum ServerStart {
     }
 
     private static func serve(
-        _ configuration: NodeConfiguration, _ properties: Properties, _ writer: LogWriter,
+        _ configuration: NodeConfiguration, _ source: NodeProperties, _ writer: LogWriter,
         _ metrics: Metrics
     ) throws -> Int32 {
         let startTime = Double(SystemClock.wall().rawValue) / 1000
@@ -143,7 +143,7 @@ enum ServerStart {
             dataLoops: dataLoops, metadataLoop: metadataLoop,
             controllerListenerLoop: controllerLoop, httpLoop: httpLoop)
         let (http, securityLog) = (CurlHTTPClient(), logging.log("security"))
-        world.httpClient = http
+        (world.httpClient, world.resolveSecretFiles) = (http, source.secretFileResolver)
         if configuration.logDirectories.contains(where: { !$0.hasPrefix("/") }) {
             world.workingDirectory = try HostProcess.workingDirectory()
         }
@@ -152,7 +152,7 @@ enum ServerStart {
             warn: { securityLog.write(.warn, "credentialRenewalFailed", peer: "", ["cause": $0]) })
         world.identityProvider = identityProvider
         let child = try NodeChildProcess(
-            configuration, properties: properties, transport: transport, logging: logging,
+            configuration, properties: source.resolved, transport: transport, logging: logging,
             metrics: metrics)
         world.schemaDirectory = child.supervisor
         let end: @Sendable (Int32) -> Void = { code in

@@ -32,6 +32,8 @@ internal import Ports
     private let handle: OpaquePointer
     private let daemon: HTTPDaemon
     private let countedDescriptor = CountedDescriptor()
+    /// The credentials that the TLS session refers to, or nil if the session uses the library's own credentials.
+    var credentials: RenewedCredentials?
     private var state = State.readingHead
     private var target = ""
     private var headers: [HTTPHeaderField] = []

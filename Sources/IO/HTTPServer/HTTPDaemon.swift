@@ -4,6 +4,7 @@ internal import Model
 internal import Networking
 internal import Platform
 internal import Ports
+internal import Telemetry
 
 /// One libmicrohttpd instance. It runs on an event loop, which watches the library's own epoll descriptor.
 @safe final class HTTPDaemon: EventSource {
@@ -17,6 +18,10 @@ internal import Ports
     var bufferedBytes = 0
     /// The open connections. The library holds unretained pointers to them.
     var connections: [ObjectIdentifier: HTTPConnection] = [:]
+    /// Receives the result of each attempt to load a replaced key store or trust store.
+    var log: Log?
+    private var storeWatch: (any TLSContext)?
+    private var renewedCredentials: RenewedCredentials?
     private var timer: TimerID?
     private var registration: EventRegistration?
 
@@ -31,7 +36,7 @@ internal import Ports
 
     /// Creates the library's instance and returns its port. No callback runs before `start`.
     func bind(host: String?, port: UInt16, tls: TLSSettings?) throws -> UInt16 {
-        let credentials = try tls.map(Self.credentials)
+        let credentials = try tls.map(watchCredentials)
         requiresClientCertificate = tls?.clientCertificate == .required
         let trusted = requiresClientCertificate ? credentials?.trusted : nil
         var priorities = "NORMAL:-VERS-ALL"
@@ -60,7 +65,7 @@ internal import Ports
         return unsafe chttpd_port(server)
     }
 
-    private static func credentials(_ tls: TLSSettings) throws(TLSError) -> PEMCredentials {
+    private func watchCredentials(_ tls: TLSSettings) throws(TLSError) -> PEMCredentials {
         guard tls.keyStore != nil else { throw TLSError("HTTPS requires ssl.keystore.location") }
         guard tls.cipherSuites.isEmpty else {
             throw TLSError("The HTTP server does not support ssl.cipher.suites")
@@ -68,7 +73,20 @@ internal import Ports
         guard tls.clientCertificate != .required || tls.trustStore != nil else {
             throw TLSError("ssl.client.auth=required needs ssl.truststore.location")
         }
-        return try PEMCredentials(tls)
+        let me = LoopBound({ [weak self] in self?.renew($0) }, on: loop)
+        let watched = try PEMCredentials.watching(tls) { result in me.post { $0(result) } }
+        storeWatch = watched.watch
+        return watched.current
+    }
+
+    private func renew(_ result: Result<PEMCredentials, TLSError>) {
+        do throws(TLSError) {
+            renewedCredentials = try RenewedCredentials(
+                result.get(), verifiesClients: requiresClientCertificate)
+            log?.info("certificatesReloaded", ["listener": "HTTPS"])
+        } catch {
+            log?.error("certificateReloadFailed", ["listener": "HTTPS", "cause": error.description])
+        }
     }
 
     private static var callbacks: chttpd_callbacks {
@@ -76,6 +94,9 @@ internal import Ports
             opened: { context, handle in
                 let daemon = unsafe Unmanaged<HTTPDaemon>.fromOpaque(context!).takeUnretainedValue()
                 let connection = unsafe HTTPConnection(handle!, of: daemon)
+                if let renewed = daemon.renewedCredentials, unsafe renewed.apply(to: handle!) {
+                    connection.credentials = renewed
+                }
                 daemon.add(connection)
                 return unsafe Unmanaged.passUnretained(connection).toOpaque()
             },
@@ -160,7 +181,7 @@ internal import Ports
 
     func loopStopped() {
         guard let server = unsafe server else { return }
-        registration = nil
+        (registration, storeWatch) = (nil, nil)
         for connection in connections.values { connection.resume() }
         unsafe chttpd_stop(server)
         unsafe self.server = nil

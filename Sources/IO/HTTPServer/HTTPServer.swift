@@ -3,6 +3,7 @@ public import HTTP
 public import Model
 internal import Platform
 internal import Ports
+public import Telemetry
 
 /// An HTTP server that passes each complete request to a handler. The handler runs on the server's own thread.
 public final class HTTPServer: Sendable {
@@ -25,15 +26,18 @@ public final class HTTPServer: Sendable {
     ///     binds no port and serves only the connections that are passed to `adopt`.
     ///   - port: The port, or 0 for any free port.
     ///   - tls: The TLS settings, or nil for plain HTTP.
+    ///   - log: Receives the result of each reload of the key store and trust store, whose files the server watches.
     ///   - onRejected: Receives the peer and the cause when the server itself rejects a request.
     public init(
-        host: String?, port: UInt16, tls: TLSSettings? = nil, limits: Limits = Limits(),
+        host: String?, port: UInt16, tls: TLSSettings? = nil, log: Log? = nil,
+        limits: Limits = Limits(),
         onRejected: @escaping @Sendable (_ peer: String, _ cause: String) -> Void = { _, _ in },
         handler: @escaping HTTPHandler
     ) throws(StartError) {
         do {
             loop = try EpollLoop(name: "http-server")
             let daemon = HTTPDaemon(on: loop, limits, onRejected: onRejected, handler: handler)
+            daemon.log = log
             self.port = try daemon.bind(host: host, port: port, tls: tls)
             self.daemon = LoopBound(daemon, on: loop)
             self.daemon.post { $0.start() }

@@ -12,7 +12,23 @@ final class OpenSSLContext: TLSContext {
     /// The number of threads that reload key stores and trust stores.
     private static let threadsMax = 1
 
+    private struct Watch {
+        let report: @Sendable (TLSReloadResult) -> Void
+        /// The result of reading the files at the last check: a hash of their contents, or the failure.
+        var seen: Result<Int, TLSError>
+        /// False if `seen` has changed at the last check, so that the files may still be half written.
+        var isHandled = true
+
+        /// Records the result of a check, and returns true if the files must be loaded now.
+        mutating func observe(_ contents: Result<Int, TLSError>) -> Bool {
+            let isStable = contents == seen
+            defer { (seen, isHandled) = (contents, isStable) }
+            return isStable && !isHandled
+        }
+    }
+
     private let current: Mutex<TLSConfigSnapshot>
+    private let watch = Mutex<Watch?>(nil)
     private let pool = WorkerPool(name: "tls-stores", threadsMax: OpenSSLContext.threadsMax)
 
     init(_ settings: TLSSettings) throws(TLSError) {
@@ -38,18 +54,46 @@ final class OpenSSLContext: TLSContext {
         _ settings: TLSSettings, validateOnly: Bool,
         done: @escaping @Sendable (TLSReloadResult) -> Void
     ) {
-        pool.run { [self] in
-            do throws(TLSError) {
-                let (next, previous) = (try TLSConfigSnapshot(settings), loaded)
-                guard next.content != previous.content || settings != previous.settings else {
-                    return done(.unchanged)
-                }
-                try next.validateReplacement(after: previous)
-                if !validateOnly { current.withLock { $0 = next } }
-                done(.reloaded)
-            } catch {
-                done(.rejected(error))
+        pool.run { [self] in done(load(settings, validateOnly: validateOnly)) }
+    }
+
+    private func load(_ settings: TLSSettings, validateOnly: Bool) -> TLSReloadResult {
+        do throws(TLSError) {
+            let (next, previous) = (try TLSConfigSnapshot(settings), loaded)
+            guard next.content != previous.content || settings != previous.settings else {
+                return .unchanged
             }
+            try next.validateReplacement(after: previous)
+            if !validateOnly { current.withLock { $0 = next } }
+            return .reloaded
+        } catch {
+            return .rejected(error)
+        }
+    }
+
+    // MARK: Renewed files
+
+    func watchStores(report: @escaping @Sendable (TLSReloadResult) -> Void) {
+        watch.withLock { $0 = Watch(report: report, seen: .success(loaded.content)) }
+        do { try TLSStoreWatcher.shared.add(self) } catch {
+            report(.rejected(TLSError("Renewed certificates cannot be detected: \(error.reason)")))
+        }
+    }
+
+    /// Loads the files if they have changed, and have then stayed the same for two checks. The delay skips a file that
+    /// is half written, and a new key whose certificate has not been written yet. Blocks on disk I/O.
+    func loadRenewedStores() {
+        let settings = loaded.settings
+        let contents = Result { () throws(TLSError) in
+            try KeyStoreSource.hash(
+                of: KeyStoreSource.read(settings.keyStore), KeyStoreSource.read(settings.trustStore))
+        }
+        guard let report = watch.withLock({ $0?.observe(contents) == true ? $0?.report : nil })
+        else { return }
+        // The pool orders this reload with the reloads that change the settings.
+        pool.run { [self] in
+            let result = load(loaded.settings, validateOnly: false)
+            if result != .unchanged { report(result) }
         }
     }
 }
@@ -80,10 +124,7 @@ final class TLSConfigSnapshot: @unchecked Sendable {
         }
         unsafe self.context = context
         self.settings = settings
-        var hasher = Hasher()
-        hasher.combine(keys?.bytes)
-        hasher.combine(trusted?.bytes)
-        content = hasher.finalize()
+        content = KeyStoreSource.hash(of: keys, trusted)
         if let keys { try loadKeyStore(keys) }
         try loadTrustStore(trusted)
         try configureProtocolsAndCiphers()
@@ -206,87 +247,4 @@ final class TLSConfigSnapshot: @unchecked Sendable {
     }
 
     var subject: String? { unsafe TLSStream.text(ctls_local_subject(context)) }
-}
-
-/// The contents of a key store or trust store, read from a file or from an inline setting.
-private struct KeyStoreSource {
-    let bytes: [UInt8]
-    let isPEM: Bool
-    let password: String?
-    /// The file path, or nil for PEM text given inline in the configuration.
-    let path: String?
-
-    static func read(_ store: TLSSettings.Store?) throws(TLSError) -> KeyStoreSource? {
-        guard let store else { return nil }
-        return try KeyStoreSource(store)
-    }
-
-    private init(_ store: TLSSettings.Store) throws(TLSError) {
-        switch store {
-        case .pemText(let text, let password):
-            (bytes, path) = (PEMNormalizer.rewrapped(Array(text.utf8)), nil)
-            (isPEM, self.password) = (true, password)
-        case .pemFile(let path, let password):
-            (bytes, self.path) = (PEMNormalizer.rewrapped(try Self.read(path)), path)
-            (isPEM, self.password) = (true, password)
-        case .pkcs12File(let path, let password):
-            (bytes, self.path) = (try Self.read(path), path)
-            (isPEM, self.password) = (false, password)
-            guard !bytes.starts(with: Array("-----BEGIN".utf8)) else {
-                throw TLSError(
-                    "\(path) is in PEM format. Set ssl.keystore.type or ssl.truststore.type to PEM."
-                )
-            }
-        }
-    }
-
-    private init(pem: [UInt8], path: String?) {
-        (bytes, isPEM, password, self.path) = (pem, true, nil, path)
-    }
-
-    /// Whether the store is a JKS or JCEKS file, which must be converted before OpenSSL can read it.
-    var isJavaFormat: Bool { !isPEM && JavaKeyStore.recognizes(bytes) }
-
-    /// Converts a JKS or JCEKS key store to one PEM source for each private key.
-    func javaIdentities(keyPassword: String?) throws(TLSError) -> [KeyStoreSource] {
-        do throws(TLSError) {
-            return try JavaKeyStore(bytes, password: password)
-                .identitiesPEM(keyPassword: keyPassword ?? password ?? "")
-                .map { KeyStoreSource(pem: $0, path: path) }
-        } catch {
-            throw TLSError("ssl.keystore.location \(path ?? ""): \(error).")
-        }
-    }
-
-    /// Converts a JKS or JCEKS trust store to a PEM source.
-    func javaTrustAnchors() throws(TLSError) -> KeyStoreSource {
-        do throws(TLSError) {
-            return KeyStoreSource(
-                pem: try JavaKeyStore(bytes, password: password).trustedPEM, path: path)
-        } catch {
-            throw TLSError("ssl.truststore.location \(path ?? ""): \(error).")
-        }
-    }
-
-    private static func read(_ path: String) throws(TLSError) -> [UInt8] {
-        do throws(FileError) {
-            return try LinuxFileSystem().bytes(of: path)
-        } catch {
-            throw TLSError("\(path) cannot be read: \(error.reason)")
-        }
-    }
-
-    /// Returns the error that explains why OpenSSL rejected the key store or trust store. Call it immediately after the
-    /// failed call.
-    func loadError(_ setting: String, _ wanted: String) -> TLSError {
-        var errorText = [CChar](repeating: 0, count: 256)
-        // SAFETY: OpenSSL null-terminates the text within the buffer.
-        let reason = unsafe errorText.withUnsafeMutableBufferPointer { buffer in
-            unsafe ctls_last_error(buffer.baseAddress, buffer.count)
-            return unsafe buffer.baseAddress.map { unsafe String(cString: $0) } ?? ""
-        }
-        let place = path.map { "\(setting).location \($0)" } ?? setting
-        return TLSError(
-            "\(place): \(reason). Check the password, and that the store contains \(wanted).")
-    }
 }

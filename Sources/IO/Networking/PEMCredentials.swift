@@ -10,13 +10,37 @@ public struct PEMCredentials: Sendable {
     /// The private key followed by its certificate chain, or nil if there is no key store.
     public let identity: String?
 
+    private init(trusted: String?, identity: String?) {
+        (self.trusted, self.identity) = (trusted, identity)
+    }
+
     /// Reads the stores, in any supported format. Blocks on disk I/O.
     public init(_ settings: TLSSettings) throws(TLSError) {
         guard settings.keyStore != nil || settings.trustStore != nil else {
-            (trusted, identity) = (nil, nil)
+            self.init(trusted: nil, identity: nil)
             return
         }
-        let loaded = try TLSConfigSnapshot(settings)
+        try self.init(TLSConfigSnapshot(settings))
+    }
+
+    /// Reads the stores, and calls `renewed` on any thread whenever their files have been replaced. The files are
+    /// watched for as long as the caller keeps the returned `watch`.
+    public static func watching(
+        _ settings: TLSSettings,
+        renewed: @escaping @Sendable (Result<PEMCredentials, TLSError>) -> Void
+    ) throws(TLSError) -> (current: PEMCredentials, watch: any TLSContext) {
+        let context = try OpenSSLContext(settings.allowingNameChanges)
+        let current = try PEMCredentials(context.loaded)
+        context.watchStores { [weak context] result in
+            if case .rejected(let error) = result { return renewed(.failure(error)) }
+            guard let loaded = context?.loaded else { return }
+            renewed(Result { () throws(TLSError) in try PEMCredentials(loaded) })
+        }
+        return (current, context)
+    }
+
+    private init(_ loaded: TLSConfigSnapshot) throws(TLSError) {
+        let settings = loaded.settings
         defer { withExtendedLifetime(loaded) {} }
         // SAFETY: `loaded` owns the context, and `text` frees the returned strings.
         trusted =

@@ -110,7 +110,7 @@ public final class RegistryInstance: Sendable {
                 servers.append(
                     try HTTPServer(
                         host: bindsPorts ? listener.host : nil, port: listener.port,
-                        tls: listener.isEncrypted ? configuration.tls : nil,
+                        tls: listener.isEncrypted ? configuration.tls : nil, log: log,
                         limits: limits,
                         onRejected: {
                             log.write(.warn, "requestRejected", peer: $0, ["cause": $1])

@@ -15,6 +15,7 @@ internal import Telemetry
 package final class DynamicConfigPublisher {
     /// The longest time for which a change holds back metadata, for example while a name server does not respond.
     static let holdMax = Duration.seconds(5)
+    private static let secretFileCheckInterval = Duration.seconds(2)
 
     private enum State {
         case idle
@@ -27,6 +28,8 @@ package final class DynamicConfigPublisher {
     private let node: Node
     private let loop: any EventLoop
     private var state = State.idle
+    /// The configs of the last published image, or nil before the first image.
+    private var configs: DynamicConfigs?
     /// True if replayed config changes have not been applied yet.
     var hasChanges = true
     /// The owner of the node's sockets. Set before the loops start.
@@ -50,7 +53,34 @@ package final class DynamicConfigPublisher {
         guard hasChanges, case .idle = state else { return }
         hasChanges = false
         let configs = DynamicConfigs(of: node.configuration.nodeID, in: image)
-        guard !node.dynamicConfig.applyWithoutBlocking(configs) else { return }
+        if self.configs == nil, node.world.resolveSecretFiles != nil { scheduleSecretFileCheck() }
+        self.configs = configs
+        if !node.dynamicConfig.applyWithoutBlocking(configs) { apply(configs) }
+    }
+
+    private func scheduleSecretFileCheck() {
+        let me = LoopBound(self, on: loop)
+        loop.scheduleTimer(at: loop.now + Self.secretFileCheckInterval) { [node] in
+            node.dynamicConfig.checkSecretFiles { areRenewed in
+                me.post { $0.secretFilesChecked(mustApply: areRenewed) }
+            }
+        }
+    }
+
+    private func secretFilesChecked(mustApply: Bool) {
+        guard mustApply, let configs else { return scheduleSecretFileCheck() }
+        guard case .idle = state else {
+            // The change in progress may have read the previous secrets.
+            loop.scheduleTimer(at: loop.now + Self.secretFileCheckInterval) { [weak self] in
+                self?.secretFilesChecked(mustApply: true)
+            }
+            return
+        }
+        apply(configs)
+        scheduleSecretFileCheck()
+    }
+
+    private func apply(_ configs: DynamicConfigs) {
         guard let listeners else {
             preconditionFailure("The listeners must be set before metadata is published.")
         }

@@ -25,8 +25,23 @@
 #define DECLARE(name) static __typeof__(name) *dl_##name;
 FUNCTIONS(DECLARE)
 
+/// `gnutls_datum_t`, `GNUTLS_X509_FMT_PEM` and `GNUTLS_CRD_CERTIFICATE`.
+struct datum {
+    const char *bytes;
+    unsigned size;
+};
+enum { FORMAT_PEM = 1, KIND_CERTIFICATE = 1 };
+
 /// `gnutls_certificate_verify_peers2`, or null if libmicrohttpd was built without TLS.
 static int (*verify_peer)(void *session, unsigned *status);
+/// The functions of GnuTLS that replace the certificate of a running server. They are null like `verify_peer`.
+static struct {
+    int (*allocate)(void **credentials);
+    void (*free)(void *credentials);
+    int (*set_key)(void *credentials, const struct datum *certificate, const struct datum *key, int format);
+    int (*set_trust)(void *credentials, const struct datum *certificates, int format);
+    int (*use)(void *session, int kind, void *credentials);
+} gnutls;
 static char load_error[512];
 
 static void load(void) {
@@ -37,6 +52,12 @@ static void load(void) {
         return;
     }
     verify_peer = (__typeof__(verify_peer))dlsym(library, "gnutls_certificate_verify_peers2");
+#define RESOLVE_TLS(member, name) gnutls.member = (__typeof__(gnutls.member))dlsym(library, name)
+    RESOLVE_TLS(allocate, "gnutls_certificate_allocate_credentials");
+    RESOLVE_TLS(free, "gnutls_certificate_free_credentials");
+    RESOLVE_TLS(set_key, "gnutls_certificate_set_x509_key_mem");
+    RESOLVE_TLS(set_trust, "gnutls_certificate_set_x509_trust_mem");
+    RESOLVE_TLS(use, "gnutls_credentials_set");
 }
 
 // MARK: Callbacks
@@ -226,6 +247,26 @@ void chttpd_peer(chttpd_connection *connection, char *text, size_t size) {
     const struct sockaddr *address = INFO(connection, CLIENT_ADDRESS)->client_addr;
     socklen_t length = address->sa_family == AF_INET ? sizeof(struct sockaddr_in) : sizeof(struct sockaddr_in6);
     if (getnameinfo(address, length, text, size, NULL, 0, NI_NUMERICHOST) != 0) snprintf(text, size, "unknown");
+}
+
+chttpd_credentials *chttpd_make_credentials(const char *identity, const char *trusted) {
+    void *credentials = NULL;
+    if (!gnutls.allocate || gnutls.allocate(&credentials) < 0) return NULL;
+    struct datum own = {identity, (unsigned)strlen(identity)};
+    struct datum authorities = {trusted, trusted ? (unsigned)strlen(trusted) : 0};
+    if (gnutls.set_key(credentials, &own, &own, FORMAT_PEM) >= 0 &&
+        (!trusted || gnutls.set_trust(credentials, &authorities, FORMAT_PEM) > 0)) {
+        return credentials;
+    }
+    gnutls.free(credentials);
+    return NULL;
+}
+
+void chttpd_free_credentials(chttpd_credentials *credentials) { gnutls.free(credentials); }
+
+int chttpd_use_credentials(chttpd_connection *connection, chttpd_credentials *credentials) {
+    const union MHD_ConnectionInfo *info = INFO(connection, GNUTLS_SESSION);
+    return info && info->tls_session && gnutls.use(info->tls_session, KIND_CERTIFICATE, credentials) == 0;
 }
 
 int chttpd_is_peer_verified(chttpd_connection *connection) {

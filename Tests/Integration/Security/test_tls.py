@@ -131,8 +131,7 @@ class Nodes(TlsCase):
         for _ in range(2):
             before = self.shown(1)
             self.certificates.make("node-1")
-            self.assertEqual(self.shown(1), before)
-            # Setting the same path again makes the node reload the keystore.
+            # Setting the same path again makes the node reload the keystore at once.
             self.tool("configs", *alter)
             self.wait_for(lambda: self.shown(1) != before, "another certificate")
         kept = self.shown(1)

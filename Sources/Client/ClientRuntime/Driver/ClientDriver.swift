@@ -58,7 +58,11 @@ final class ClientDriver {
         var fault: TLSError?
         if let settings = configuration.tls {
             do throws(TLSError) {
-                options.tls = try runtime.transport.makeTLSContext(settings)
+                options.tls = try runtime.transport.makeTLSContext(settings.allowingNameChanges)
+                options.tls?.watchStores { [logger = runtime.instrumentation.logger] result in
+                    guard case .rejected(let error) = result else { return }
+                    logger?.log(KafkaLogEvent(.warning, "certificateReloadFailed", "\(error)"))
+                }
             } catch {
                 fault = error
             }

@@ -118,6 +118,7 @@ final class RunningWorker: Sendable {
             return try HTTPServer(
                 host: listener.host, port: listener.port,
                 tls: listener.scheme == "https" ? properties.restTLS(prefixes: prefixes) : nil,
+                log: log,
                 onRejected: { log.write(.warn, "httpRequestRejected", peer: $0, ["cause": $1]) },
                 handler: { request, respond in
                     protected(request) {

@@ -5,12 +5,13 @@ extension NodeConfiguration {
     /// Returns the configuration that results if the dynamic listener, TLS and SASL configs in `dynamic` are written
     /// into `server.properties`. Call it on the configuration that the node started with.
     ///
+    /// - Parameter renewedSecrets: The settings of `server.properties` whose secret files have changed since the start.
     /// - Throws: if a node could not start with the result, or if it changes something that is fixed at startup: a
     ///   controller listener, the security protocol of a listener, or the presence of an advertised listener.
     public func applyingListenerConfigs(
-        of dynamic: BrokerSettings
+        of dynamic: BrokerSettings, renewedSecrets: [String: String] = [:]
     ) throws(InvalidConfiguration) -> NodeConfiguration {
-        var values = settings.fromFile
+        var values = settings.fromFile.merging(renewedSecrets) { $1 }
         for layer in [dynamic.dynamicDefault, dynamic.dynamicPerBroker] {
             values.merge(layer.filter { DynamicConfigs.configuresListeners($0.key) }) { $1 }
         }
@@ -34,6 +35,18 @@ extension NodeConfiguration {
         }
         guard problems.isEmpty else { throw InvalidConfiguration(problems) }
         return result
+    }
+
+    /// Returns the TLS and SASL settings whose values in `resolved` differ from this configuration.
+    ///
+    /// - Parameter resolved: The properties that this configuration was parsed from, with their variables resolved
+    ///   again.
+    public func renewedSecrets(in resolved: [String: String]) -> [String: String] {
+        resolved.filter { name, value in
+            let setting = SettingTables.broker(withListenerPrefix: name)?.name ?? ""
+            return (setting.hasPrefix("ssl.") || setting.hasPrefix("sasl."))
+                && settings.fromFile[name] != value
+        }
     }
 
     /// Returns an error for each listener that `old` has with another security protocol.

@@ -18,6 +18,10 @@ public final class DynamicBrokerConfig: Sendable {
         /// The substituted text of each value in `configs` that has a variable.
         var resolved: [String: String] = [:]
         var listeners: ListenerSettings
+        /// The current values of the settings in `server.properties` whose secret files have changed.
+        var renewedSecrets: [String: String] = [:]
+        /// The reason why the last check has rejected the secret files, which is logged only once.
+        var secretFileProblem: String?
     }
 
     /// The configuration from `server.properties`.
@@ -144,7 +148,8 @@ public final class DynamicBrokerConfig: Sendable {
         _ settings: BrokerSettings, _ configs: DynamicConfigs
     ) throws(StartError) -> NodeConfiguration {
         do throws(InvalidConfiguration) {
-            return try base.applyingListenerConfigs(of: settings)
+            return try base.applyingListenerConfigs(
+ of: settings, renewedSecrets: state.withLock { $0.renewedSecrets })
         } catch {
             throw StartError(configs.message(for: error.problems))
         }
@@ -153,6 +158,50 @@ public final class DynamicBrokerConfig: Sendable {
     private func install(_ next: ListenerSettings) {
         state.withLock { $0.listeners = next }
         next.security.reloadContexts()
+    }
+
+    // MARK: Secret files
+
+    /// Reads the secret files of `server.properties` on a background thread. `done` receives true, on any thread, if
+    /// the files have new and valid contents, which take effect with the next call of `apply`.
+    public func checkSecretFiles(done: @escaping @Sendable (_ areRenewed: Bool) -> Void) {
+        applier.perform { [self] in
+            let before = state.withLock { $0.renewedSecrets }
+            var (renewed, problem) = (before, String?.none)
+            do { renewed = try readRenewedSecrets(replacing: before) } catch {
+                problem = "\(error)"
+            }
+            let isNewProblem = state.withLock { state in
+                defer { (state.renewedSecrets, state.secretFileProblem) = (renewed, problem) }
+                return problem != state.secretFileProblem
+            }
+            if let problem, isNewProblem {
+                log.error(
+                    "secretFileReloadFailed",
+                    ["cause": problem, "effect": "The node keeps its previous secrets."])
+            }
+            if renewed != before { log.info("secretFilesReloaded", [:]) }
+            done(renewed != before)
+        }
+    }
+
+    private func readRenewedSecrets(
+        replacing current: [String: String]
+    ) throws(StartError) -> [String: String] {
+        guard let resolve = world.resolveSecretFiles else { return current }
+        let renewed: [String: String]
+        do { renewed = base.renewedSecrets(in: try resolve()) } catch {
+            throw StartError("\(error)")
+        }
+        guard renewed != current else { return current }
+        do {
+            _ = try base.applyingListenerConfigs(of: base.settings, renewedSecrets: renewed)
+        } catch {
+            // The description of a problem can contain the secret.
+            let names = error.problems.map(\.name).joined(separator: ", ")
+            throw StartError("The new contents of a secret file are invalid for \(names).")
+        }
+        return renewed
     }
 }
 

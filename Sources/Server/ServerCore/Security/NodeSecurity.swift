@@ -32,6 +32,7 @@ public final class NodeSecurity: Sendable {
                 contexts[listener] = context
                 if existing == nil {
                     Self.logIgnored(configuration.settings, context, listener, log)
+                    context.watchStores { Self.logReload($0, listener, log) }
                 }
                 if configuration.ignoresClientAuth(on: listener, configuration.settings) {
                     let warning: String =
@@ -104,17 +105,20 @@ public final class NodeSecurity: Sendable {
             do throws(ConfigError) {
                 let wanted = try configuration.tlsSettings(of: listener, settings)
                 context.reload(wanted, validateOnly: false) { outcome in
-                    switch outcome {
-                    case .unchanged: break
-                    case .reloaded:
-                        log.info("certificatesReloaded", ["listener": listener])
-                        Self.logIgnored(settings, context, listener, log)
-                    case .rejected(let error): Self.logReloadFailure(error, listener, log)
-                    }
+                    Self.logReload(outcome, listener, log)
+                    if outcome == .reloaded { Self.logIgnored(settings, context, listener, log) }
                 }
             } catch {
                 Self.logReloadFailure(error, listener, log)
             }
+        }
+    }
+
+    private static func logReload(_ result: TLSReloadResult, _ listener: String, _ log: Log) {
+        switch result {
+        case .unchanged: break
+        case .reloaded: log.info("certificatesReloaded", ["listener": listener])
+        case .rejected(let error): logReloadFailure(error, listener, log)
         }
     }
 

@@ -118,11 +118,11 @@ extension Remedy {
                 + "\(setting.formattedAsShellOption("add-config"))=KEYSTORE")
     }
 
-    /// Returns the remedy for the certificate of a dedicated controller. The remedy needs a restart, because such a
+    /// Returns the remedy for the certificate of a dedicated controller. The remedy has no command, because such a
     /// controller does not receive the dynamic configs that the tools set through a broker.
     static func renewCertificate(ofController id: BrokerID) -> Remedy {
         .keepingData(
-            "write a renewed certificate to the key store of controller \(id.rawValue), and restart that controller"
+            "write a renewed certificate to the key store of controller \(id.rawValue), which loads it within seconds"
         )
     }
 

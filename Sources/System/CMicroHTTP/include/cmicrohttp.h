@@ -50,6 +50,15 @@ chttpd_server *chttpd_start(
     struct chttpd_options options, struct chttpd_callbacks callbacks, void *context, char *error, size_t error_size);
 /// Closes all connections and frees the server. No connection may be suspended.
 void chttpd_stop(chttpd_server *server);
+
+/// A key, its certificate chain and the trusted certificates, which replace the credentials of `chttpd_options`.
+typedef struct chttpd_credentials chttpd_credentials;
+/// Parses PEM texts. `trusted` may be null. Returns null on failure. A server with TLS must have been started before.
+chttpd_credentials *chttpd_make_credentials(const char *identity, const char *trusted);
+void chttpd_free_credentials(chttpd_credentials *credentials);
+/// Makes a connection use `credentials`, which must not be freed before the callback `closed`. Call this function only
+/// in the callback `opened`. Returns 0 on failure.
+int chttpd_use_credentials(chttpd_connection *connection, chttpd_credentials *credentials);
 /// Returns a new descriptor for the same socket, or -1. It may be called on any thread.
 int chttpd_duplicate(int descriptor);
 /// Takes ownership of an accepted socket. Closes it and returns zero if `server` is null or has too many connections.

@@ -110,7 +110,7 @@ struct LocalClusterAccess: Sendable {
         ]
     }
 
-    /// The lines that tell a user how to connect. The list is empty for a plaintext listener.
+    /// The lines that show a user how to connect. The list is empty for a plaintext listener.
     var summary: [String] {
         guard let file, let security = value(of: "security.protocol") else { return [] }
         return ["Clients connect with \(security). Their settings are in: --command-config \(file)"]

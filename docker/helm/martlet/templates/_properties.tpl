@@ -37,7 +37,7 @@ replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector
 {{- if .Values.schemaRegistry.enabled }}{{ $prefixes = append $prefixes "schema.registry." }}{{ end }}
 {{- range $prefixes }}
 {{ . }}ssl.keystore.type=PEM
-{{ . }}ssl.keystore.location=/mnt/runtime/keystore.pem
+{{ . }}ssl.keystore.location=/mnt/tls
 {{ . }}ssl.truststore.type=PEM
 {{ . }}ssl.truststore.location=/mnt/tls/ca.crt
 {{- end }}
