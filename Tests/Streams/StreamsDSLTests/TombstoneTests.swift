@@ -46,6 +46,28 @@ import Testing
             ])
     }
 
+    /// Kafka's `CachingKeyValueStore` forwards nothing for a key that has neither an old nor a new value at a flush,
+    /// although its `get` has returned the cached value to `KTableKTableInnerJoin`.
+    @Test(arguments: [(0, ["k=LR", "k=~"]), (1_000, ["k=LR"])])
+    func `as in Kafka, a join keeps a row that a record cache has seen created and deleted`(
+        cacheBytes: Int, expected: [String]
+    ) throws {
+        let builder = StreamsBuilder()
+        // The driver commits after each input record, so a single record causes all three updates.
+        let updates = builder.stream("in", key: .string, value: .string)
+            .flatMapValues { _ in ["L", "R", nil] as [String?] }
+        let left = updates.filter { _, value in value != "R" }
+            .toTable(as: "left")
+        let right = updates.filter { _, value in value == "R" }
+            .toTable(as: Materialized("right", isCached: false))
+        left.join(right) { _, left, right in left + right }.toStream().to(
+            "out", key: .string, value: .string)
+        let driver = try TopologyTestDriver(builder.build(), cacheBytes: cacheBytes)
+        try driver.input("in", key: .string, value: .string).pipe(key: "k", value: "")
+        let output = try driver.output("out", key: .string, value: .string).readRecords()
+        #expect(output.map { "\($0.key ?? "~")=\($0.value ?? "~")" } == expected)
+    }
+
     @Test func `flatMap accepts a function that returns pairs without optionals`() throws {
         @Sendable func pairs(_ key: String?, _: String?) -> [(String, String)] {
             [("k", key ?? "-")]
