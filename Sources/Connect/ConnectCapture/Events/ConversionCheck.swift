@@ -61,12 +61,17 @@ package struct ConversionCheck {
     static func matches(_ value: Value, _ schema: Schema, _ quantity: Quantity, reference: String)
         -> Bool
     {
-        let expected = withoutTrailingZeros(reference)
         guard quantity != .number else {
             if case .float64(let number) = value { return number == Double(reference) }
-            return decimalText(of: value).map(withoutTrailingZeros) == expected
+            guard let text = decimalText(of: value) else { return false }
+            return text == reference
+                || withoutTrailingZeros(text) == withoutTrailingZeros(reference)
         }
-        guard let expected = Int128(expected) else { return false }
+        // Most references are small integers, which `Int64` parses much faster.
+        guard
+            let expected = Int64(reference).map({ Int128($0) })
+                ?? Int128(withoutTrailingZeros(reference))
+        else { return false }
         let count: Int64
         switch value {
         case .string(let text): return number(ofISOText: text, quantity) == expected

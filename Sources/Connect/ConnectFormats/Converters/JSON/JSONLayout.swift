@@ -10,6 +10,8 @@ final class JSONLayout {
     let fields: [(prefix: SharedBytes, layout: JSONLayout)]
     let key: JSONLayout?
     let element: JSONLayout?
+    /// The latest other schema for which `hasFields` has returned true.
+    private var latestMatch: Schema?
 
     init(_ schema: Schema, envelope: [UInt8] = []) {
         self.schema = schema
@@ -23,6 +25,15 @@ final class JSONLayout {
         }
         key = schema.keySchema.map { JSONLayout($0) }
         element = schema.valueSchema.map { JSONLayout($0) }
+    }
+
+    /// Returns true if a struct's schema has the fields of this layout. A connector creates an equal schema whenever it
+    /// reads a table's definition again, so this method does not repeat the comparison for each record.
+    func hasFields(of other: Schema) -> Bool {
+        if other === schema || other === latestMatch { return true }
+        guard schema.kind == .struct, other.fields == schema.fields else { return false }
+        latestMatch = other
+        return true
     }
 }
 

@@ -131,8 +131,7 @@ struct JSONValueEncoder {
     {
         // Compare only the fields, because a struct that is a default value has a schema without that default.
         guard let layout, contents.values.count == layout.fields.count,
-            contents.schema === layout.schema
-                || (layout.schema.kind == .struct && contents.schema.fields == layout.schema.fields)
+            layout.hasFields(of: contents.schema)
         else { throw Self.schemaMismatchError(.struct(contents), layout?.schema) }
         writer.writeASCII("{")
         for index in layout.fields.indices {
