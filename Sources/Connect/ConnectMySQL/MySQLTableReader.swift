@@ -30,13 +30,15 @@ final class MySQLTableReader: CapturedTableReader {
         let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
         lostValues = LostValues(reportedTo: warnings)
         let history = try SchemaHistory(settings, context: context)
-        let historyID = try context.offsets(for: [writer.events.partition])[
-            writer.events.partition]?["history_id"]?.integer
+        let offset = try context.offsets(for: [writer.events.partition])[writer.events.partition]
+        let historyID = offset?["history_id"]?.integer
+        try writer.events.restoreWriterID(from: offset)
         source = try context.interruption.runCancellable(cancellation) { [cancellation] in
             // The history is optional here. The history only supplies the original names of a few types, such as
             // BOOLEAN.
             _ = try historyID.map(history.recover)
             let catalog = try MySQLCatalog(settings, cancellation: cancellation)
+            catalog.identifyConnector(named: context.connectorName, to: writer.events)
             let environment = TableEnvironment(
                 settings: settings, characterSets: catalog.characterSets,
                 sourceSchema: writer.sourceSchema, warnings: warnings)

@@ -24,15 +24,20 @@ final class PostgresTableReader: CapturedTableReader {
     private var knownTables: [String: PostgresCatalog.Table] = [:]
     private var mark = LSN.zero
 
-    init(_ settings: PostgresSettings, context: any PluginContext) throws(ConnectError) {
+    init(_ settings: PostgresSettings, context: any ConnectorContext) throws(ConnectError) {
         (self.settings, self.context) = (settings, context)
         writer = PostgresEventWriter(settings)
         placeholder = ToastPlaceholder(settings[Keys.placeholder])
         // Do not log the catalog's warnings about columns, because the running task already reports them.
         let warnings = TaskWarnings(log: PluginLog { _, _, _ in }, report: { _ in })
         lostValues = LostValues(reportedTo: warnings)
+        let events = writer.events
+        try events.restoreWriterID(from: context.offsets(for: [events.partition])[events.partition])
         catalog = try context.interruption.runCancellable(cancellation) { [cancellation] in
-            try PostgresCatalog(settings, warnings: warnings, cancellation: cancellation)
+            let catalog = try PostgresCatalog(
+                settings, warnings: warnings, cancellation: cancellation)
+            try catalog.identifyConnector(named: context.connectorName, to: events)
+            return catalog
         }
     }
 

@@ -1,3 +1,4 @@
+import Bytes
 import ConnectAPI
 import ConnectFormats
 import Testing
@@ -48,6 +49,10 @@ private struct Chain: EventPipeline {
         return decoded
     }
 
+    func encodeValue(of record: ConnectRecord) throws(ConnectError) -> SharedBytes? {
+        try value.encode(record.value, topic: record.topic).map { SharedBytes($0) }
+    }
+
     func record(of event: ConnectRecord) throws -> ConnectRecord? {
         try transform(event).map(encodeAndDecode)
     }
@@ -79,7 +84,7 @@ private func event(
     let source = Struct(
         sourceSchema,
         values: [
-            .string("1"), .string("postgresql"), .string(prefix), time, .string("db"),
+            .string("3.6.Final"), .string("postgresql"), .string(prefix), time, .string("db"),
             .string(table),
         ])
     let envelope = Struct(
@@ -216,6 +221,45 @@ struct RecordLayoutTests {
                 records.map { layout.isOwner(of: $0, isOnlyTable: isOnlyTable) } == expected,
                 "\(transforms)")
         }
+    }
+
+    @Test(arguments: [[], [flatten]], converters)
+    func `the bytes of a row match the records that write the same values at another time`(
+        transforms: [String], converter: String
+    ) throws {
+        let chain = try Chain(transforms, converter: converter)
+        func encode(_ event: ConnectRecord) throws -> SharedBytes? {
+            try chain.transform(event).flatMap(chain.encodeValue)
+        }
+        var later = event("c", id: 7)
+        later.value.value = later.value.value.replacingFields(["ts_ms": .int64(1)])
+        let matches = try [later, event("c", id: 7, note: "other"), event("d", id: 7)].map {
+            record in
+            var index = try #require(
+                try chain.layout().makeIndex(event: event("r", id: 1), pipeline: chain, keysMax: 1))
+            index.addRecord(key: [7], value: try encode(record), partition: 0) { RowKey(.int32(7)) }
+            return index.addRow(key: [7], value: try encode(event("r", id: 7))) == .matches
+        }
+        #expect(matches == [true, false, false])
+    }
+
+    @Test func `a record has the writer ID only if the same connector has written it in any run`()
+        throws
+    {
+        func identified(by server: String, run: UInt64) -> ConnectRecord {
+            var record = event("r", id: 1)
+            let runID = WriterID(derivedFrom: [server]).runID(random: run)
+            record.headers.append(
+                Header(WriterID.headerName, SchemaAndValue(.string, .string(runID))))
+            return record
+        }
+        let layout = try RecordLayout(
+            event: identified(by: "east", run: 1), writesTombstones: true, pipeline: Chain([]))
+        let records = [
+            identified(by: "east", run: 2), identified(by: "west", run: 1), event("r", id: 1),
+        ]
+        #expect(records.map(layout.hasWriterID) == [true, false, false])
+        #expect(try !records.contains(where: Chain([]).layout().hasWriterID))
     }
 
     @Test func `a layout does not read a record that lacks the deletion marker or the envelope`()

@@ -3,6 +3,15 @@ import TextFormats
 
 @testable import ConnectVerification
 
+extension TableCheckLedger {
+    /// Lists the tables with their definitions.
+    fileprivate mutating func update(to definitions: [String: String], logging: String = "1")
+        -> [String]
+    {
+        update(to: definitions.mapValues { Fingerprint(definition: $0, logging: logging) })
+    }
+}
+
 struct TableCheckLedgerTests {
     private static let differs = TableCheckLedger.Outcome.differs(rows: 2)
 
@@ -122,28 +131,54 @@ struct TableCheckLedgerTests {
             ])
     }
 
+    /// Returns the summary after a comparison has found no difference in the table `a`.
+    private func summaryAfterCheck(_ ledger: TableCheckLedger) -> String {
+        var ledger = ledger
+        ledger.record(.equal, of: "a", ticket: ledger.ticket, now: 2_000)
+        return summary(ledger)
+    }
+
     @Test(arguments: [false, true])
-    func `a warning about lost events returns with a table that was not captured for some time`(
-        restarts: Bool
-    ) throws {
+    func `no comparison verifies a table that was not captured for some time`(restarts: Bool) throws
+    {
         var ledger = verifiedLedger()
-        ledger.recordLostEvents(in: "a", because: "The topic was deleted")
         _ = ledger.update(to: ["b": "1"])
-        if restarts {
-            ledger = try restored(ledger)
-            _ = ledger.update(to: ["b": "1"])
+        // The table misses further changes after the user has accepted the earlier losses.
+        ledger.acceptSuspicions()
+        if restarts { ledger = try restored(ledger) }
+        #expect(ledger.update(to: ["b": "1"]).isEmpty && summary(ledger) == "b VERIFIED")
+        _ = ledger.update(to: ["a": "1", "b": "1"])
+        #expect(summaryAfterCheck(ledger) == "a UNVERIFIED!, b VERIFIED")
+        ledger.acceptSuspicions()
+        _ = ledger.update(to: ["a": "2", "b": "1"])
+        #expect(summaryAfterCheck(ledger) == "a VERIFIED, b VERIFIED")
+    }
+
+    @Test func `a comparison verifies a table after DDL, but not after a gap in its logging`()
+        throws
+    {
+        let summaries = try ["1", "2"].map { logging in
+            var ledger = try restored(verifiedLedger(["a"]))
+            _ = ledger.update(to: ["a": "2"], logging: logging)
+            return summaryAfterCheck(ledger)
         }
-        let whileAbsent = summary(ledger)
-        var accepted = ledger
-        accepted.acceptSuspicions()
-        let afterReturn = [ledger, accepted].map { earlier in
-            var ledger = earlier
-            _ = ledger.update(to: ["a": "2", "b": "1"])
-            ledger.record(.equal, of: "a", ticket: ledger.ticket, now: 2_000)
-            return summary(ledger)
+        #expect(summaries == ["a VERIFIED", "a UNVERIFIED!"])
+    }
+
+    @Test
+    func
+        `a loss of events applies to the tables that the ledger has not listed or could not store`()
+        throws
+    {
+        var unlisted = TableCheckLedger()
+        var large = verifiedLedger(["a"] + (0..<1_000).map { "Table\($0)" })
+        unlisted.recordLostEvents(in: nil, because: "The slot was lost")
+        large.recordLostEvents(in: nil, because: "The slot was lost")
+        for var ledger in try [unlisted, large].map({ try restored($0) }) {
+            #expect(!ledger.contains("a"))
+            _ = ledger.update(to: ["a": "1"])
+            #expect(summaryAfterCheck(ledger) == "a UNVERIFIED!")
         }
-        #expect(whileAbsent == "b VERIFIED")
-        #expect(afterReturn == ["a UNVERIFIED!, b VERIFIED", "a VERIFIED, b VERIFIED"])
     }
 
     @Test func `the warning about a difference remains if later comparisons are not conclusive`() {

@@ -121,7 +121,7 @@ struct TableComparisonTests {
             (.expiredRecords, ["2", "3"]), (.omittedRows(by: ""), ["2", "3"]),
             (.discardedDeletes, ["1", "3"]), (.skippedRow(""), ["1", "3"]),
             (.skippedRecord(""), []), (.omittedChanges(by: ""), []),
-            (.sharedPrefix(connector: ""), []), (.reusedPrefix(connector: ""), ["1"]),
+            (.unknownWriter, ["1", "3"]),
         ]
         for (cause, expected) in cases {
             let (result, keys) = try compare(despite: cause)

@@ -45,6 +45,13 @@ class WithMariaDB(BinlogTestCase):
         self.clear_warnings()
         self.wait_for_tables({"deleted.items": "VERIFIED"})
 
+    def test_no_comparison_verifies_a_table_that_was_changed_under_another_name(self):
+        self.prepare("renamed", rows=1, table_include_list="renamed.items")
+        self.start_verified()
+        self.sql("RENAME TABLE items TO away; INSERT INTO away VALUES (7, 0); DELETE FROM away WHERE id = 7")
+        self.sql("RENAME TABLE away TO items")
+        self.wait_for_status("The table equals its topic, but consumers may have missed")
+
     def test_expired_records_make_a_table_unverified_and_are_not_written_again(self):
         for mode in "repair", "off":
             self.prepare(f"trimmed_{mode}", rows=3, verification_mode=mode)

@@ -3,6 +3,7 @@
 import json
 import signal
 import subprocess
+import tempfile
 
 from confluent_kafka import Producer, TopicPartition
 from confluent_kafka.admin import AdminClient
@@ -10,9 +11,10 @@ from confluent_kafka.admin import AdminClient
 from support.cluster import BINARY, run
 from support.connect import debezium_cases
 from support.connect.change_capture import ITEMS
-from support.connect.databases import MariaDB, SQLite, eventually
+from support.connect.databases import MariaDB, PostgreSQL, SQLite, eventually
 from support.connect.debezium_sink import LARGE, SinkTestCase
 from support.connect.distributed import distributed_worker
+from support.connect.standalone_worker import StandaloneWorker
 from support.schemas.serde_scenarios import REGISTRY_URL, start_registry
 
 FLATTEN = {"transforms_flat_type": "io.debezium.transforms.ExtractNewRecordState"}
@@ -79,10 +81,11 @@ class CapturedTables(VerificationTestCase):
         self.assertIn(f"kafka_connect_source_table_differing_rows{{{labels}}} 111", self.worker.metrics())
         self.assertIn(f'source_table_verification_state{{{labels},state="differs"}} 1', self.worker.metrics())
         report = run("connect", "status", "shown", "--url", self.worker.url).stdout
-        self.assertRegex(report, r"public.items +DIFFERS +20\S+ +111 +DDL has changed the table")
+        self.assertRegex(report, r"public.items +DIFFERS +20\S+ +111 +The table was replaced, or its changes")
         self.assertRegex(report, r"differs from its topic in 111 rows.*martlet connect verify shown --repair")
         self.assert_repairs(111)
         self.assertEqual(self.repaired_keys(), list(range(100, 321, 2)))
+        self.clear_warnings()
         self.wait_for_tables({"public.items": "VERIFIED"})
         # A restarted task does not read a verified table again.
         verified = self.tables()
@@ -127,28 +130,48 @@ class CapturedTables(VerificationTestCase):
         self.assertIn("may belong to another connector or table", result["skipCause"])
         self.assert_repairs(0)
 
-    def test_a_repair_keeps_the_rows_of_another_database_whose_connector_has_the_same_topic_prefix(self):
-        self.prepare("east", rows=1, transforms="flat", **FLATTEN)
+    def test_a_repair_keeps_the_rows_of_another_server_whose_connector_has_the_same_names(self):
+        self.prepare("east", rows=2)
+        # The other connector has the same name, prefix, database and table, and runs in another Connect cluster.
+        other = PostgreSQL(self.cluster.port_base + 51)
+        self.addCleanup(other.stop)
+        other.sql("CREATE DATABASE east")
+        other.sql(ITEMS + "INSERT INTO items VALUES (9);", "east")
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        worker = StandaloneWorker(self.cluster, directory, self.cluster.port_base + 61)
+        self.addCleanup(worker.kill)
+        worker.start().create("east", self.config | other.debezium_settings("east"))
+        worker.wait("east", lambda: self.replayed() == {9: 0}, "the row of the other server")
+        self.config["verification.mode"] = "off"
         self.start_streaming()
-        self.prepare("west", ITEMS + "INSERT INTO items VALUES (9);", transforms="flat", topic_prefix="east", **FLATTEN)
-        self.start_streaming()
-        self.assert_inconclusive("The connector east has the same topic.prefix", "--repair")
-        self.assertEqual([record.key() for record in self.reader.read("east.public.items")], [b'{"id":1}', b'{"id":9}'])
+        self.sql("TRUNCATE items; INSERT INTO items VALUES (1)")
+        (table,) = self.verify("--repair")["tables"]
+        self.assertEqual((table["outcome"], table["repaired"]), ("incomplete", 1))
+        self.assertIn("may belong to another connector", table["skipCause"])
+        self.assertEqual(self.replayed(), {1: 0, 9: 0})
 
-    def test_a_repair_keeps_the_rows_of_a_deleted_connector_with_the_same_prefix_until_its_offsets_are_reset(self):
-        self.prepare("north", rows=1, transforms="flat", **FLATTEN)
+    def test_a_repair_deletes_the_rows_that_the_connector_wrote_before_its_offsets_were_reset(self):
+        self.prepare("reset", rows=2, verification_mode="off")
         self.start_streaming()
-        self.worker.delete("north")
-        stopped = {"name": "north", "config": self.config, "initial_state": "STOPPED"}
-        setup = ITEMS + "INSERT INTO items VALUES (9);"
-        self.prepare("south", setup, transforms="flat", topic_prefix="north", **FLATTEN)
-        self.start_streaming()
-        self.assert_inconclusive("may belong to the connector north", "--repair")
-        keys = [record.key() for record in self.reader.read("north.public.items")]
-        self.assertEqual(keys, [b'{"id":1}', b'{"id":9}'])
-        self.assertEqual(self.worker.request("POST", "/connectors", stopped)[0], 201)
-        eventually(lambda: self.worker.request("DELETE", "/connectors/north/offsets")[0] == 200, "the reset")
+        self.stop_connector()
+        self.sql("TRUNCATE items; INSERT INTO items VALUES (1)")
+        eventually(lambda: self.worker.request("DELETE", "/connectors/reset/offsets")[0] == 200, "the reset")
+        self.resume_connector()
+        self.wait(lambda: self.worker.offset("reset"), "the task's first offset")
         self.assert_repairs(1)
+
+    def test_no_comparison_verifies_a_table_that_was_changed_while_it_was_unpublished_or_renamed(self):
+        self.prepare_repairable("unseen", rows=1)
+        changes = "INSERT INTO {0} VALUES (7); DELETE FROM {0} WHERE id = 7"
+        renamed = f"ALTER TABLE items RENAME TO away; {changes.format('away')}; ALTER TABLE away RENAME TO items"
+        self.wait_for_tables({"public.items": "VERIFIED"})
+        for change in lambda: self.change_without_events(changes.format("items")), lambda: self.sql(renamed):
+            self.stop_connector()
+            change()
+            self.resume_connector()
+            self.wait_for_status("The table equals its topic, but consumers may have missed")
+            self.clear_warnings()
+            self.wait_for_tables({"public.items": "VERIFIED"})
 
     def test_a_repair_does_not_write_the_rows_that_the_row_filter_of_the_publication_omits(self):
         self.prepare("filtered", ITEMS + "CREATE PUBLICATION dbz_publication FOR TABLE items WHERE (id < 5);")
@@ -209,7 +232,7 @@ class CapturedTables(VerificationTestCase):
         self.wait_for_tables({"public.items": "UNVERIFIED"})
 
     def test_a_slow_background_check_is_aborted_if_ddl_waits_for_its_lock(self):
-        self.prepare_repairable("slow", rows=6000, verification_max_rows_per_second=100)
+        self.prepare_repairable("slow", rows=6000, snapshot_mode="no_data", verification_max_rows_per_second=100)
         scans = "SELECT count(*) FROM pg_locks WHERE relation = 'items'::regclass AND pid <> pg_backend_pid()"
         self.wait(lambda: self.sql(scans) == [["1"]], "the scan")
         self.sql("SET lock_timeout = '30s'; ALTER TABLE items ADD note text")

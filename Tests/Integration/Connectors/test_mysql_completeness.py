@@ -310,7 +310,7 @@ class BadInput:
         self.sql("SET binlog_format = STATEMENT; UPDATE sums s RIGHT JOIN items i USING (id) SET i.version = 1")
         self.assert_fails("checksums.items", "binlog_format")
 
-    def test_statements_that_are_logged_as_text_and_write_to_a_temporary_table_or_a_view_cause_only_a_check(self):
+    def test_statements_that_are_logged_as_text_and_write_to_a_temporary_table_or_a_view_cause_only_a_warning(self):
         self.prepare("indirect", ITEMS + "CREATE VIEW recent AS SELECT * FROM items;", 1)
         self.start_streaming()
         self.sql("""SET binlog_format = STATEMENT; CREATE TEMPORARY TABLE scratch (id int);

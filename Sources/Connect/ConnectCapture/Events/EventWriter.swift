@@ -39,6 +39,7 @@ package final class EventWriter {
     package var now: Int64 = 0
 
     private let prefix: String
+    private let connector: String
     private let writesTombstones: Bool
     private let transactionTopic: String
     private let skipped: [Operation]
@@ -59,16 +60,38 @@ package final class EventWriter {
         skipped = settings[CaptureKeys.skippedOperations].compactMap(Operation.init)
         skipsUnchanged = settings[CaptureKeys.skipsUnchanged]
         describesTransactions = settings[CaptureKeys.describesTransactions]
-        guard settings[CaptureKeys.writesContextHeaders] else { return }
-        let runID = [4, 2, 2, 2, 6].map {
-            (0..<$0).map { _ in UInt8.random(in: 0...255) }.hexadecimal
+        self.connector = connector
+    }
+
+    /// Gives the following events their context headers, which contain the connector's ID. The ID is derived from the
+    /// connector's name and from its database, unless the ledger has an ID (decision 0522).
+    ///
+    /// - Parameter database: The texts that distinguish the server and the database from others with the same address.
+    package func identifyConnector(named name: String, port: Int, database: [String]) {
+        guard headers.isEmpty, settings[CaptureKeys.writesContextHeaders] else { return }
+        let derived = WriterID(
+            derivedFrom: [name, settings[CaptureKeys.host], String(port)] + database)
+        let id = checks.withState { state in
+            let id = state.ledger.writerID ?? derived
+            state.ledger.writerID = id
+            return id
         }
         let context = [
             ("connectorLogicalName", prefix), ("taskId", "0"), ("connectorName", connector),
-            ("runId", runID.joined(separator: "-")),
+            ("runId", id.runID(random: .random(in: 0...(.max)))),
         ]
         headers = context.map {
             Header("__debezium.context.\($0)", SchemaAndValue(.string, .string($1)))
+        }
+    }
+
+    /// Takes the connector's ID from its offset, so that the events of a verification have the same ID as the task's
+    /// events. This call must precede `identifyConnector`.
+    package func restoreWriterID(from offset: SourceOffset?) throws(ConnectError) {
+        let key = TableCheckLedger.offsetKey
+        guard let json = try offset?.json(of: key, named: key) else { return }
+        checks.withState {
+            $0.ledger.writerID = TableCheckLedger(stored: json, settingsDigest: "").writerID
         }
     }
 

@@ -1,6 +1,6 @@
 package import ConnectAPI
 package import ConnectDatabase
-internal import ConnectVerification
+package import ConnectVerification
 internal import TextFormats
 
 /// The task's side of the background verification (decision 0375). A *check* is a comparison of a table with its topic.
@@ -55,12 +55,13 @@ package final class CheckRequester {
 
     /// Records the captured tables, and warns of the tables that no longer exist.
     ///
-    /// - Parameter tables: The captured tables. The fingerprint of a table is a text that changes whenever the table's
-    ///   rows may have changed without change events.
+    /// - Parameter tables: The captured tables.
     /// - Parameter existing: All tables of the database.
-    package func update(to tables: [(name: TableName, fingerprint: String)], existing: [TableName])
-    {
-        var (fingerprints, topics) = ([String: String](), [String: String]())
+    package func update(
+        to tables: [(name: TableName, fingerprint: TableCheckLedger.Fingerprint)],
+        existing: [TableName]
+    ) {
+        var (fingerprints, topics) = ([String: TableCheckLedger.Fingerprint](), [String: String]())
         for (name, fingerprint) in tables where name.description != settings.signalTable {
             fingerprints[name.description] = fingerprint
             topics[name.description] = settings.topic(of: name)

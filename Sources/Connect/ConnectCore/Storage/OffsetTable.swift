@@ -36,13 +36,6 @@ public struct OffsetTable: Sendable {
         connectors[connector]?.compactMapValues(\.offset) ?? [:]
     }
 
-    /// Returns the sorted names of the connectors that have an offset for any of the partitions. The deletion of a
-    /// connector does not remove its offsets.
-    public func connectors(withOffsetsFor partitions: [SourcePartition]) -> [String] {
-        connectors.filter { _, stored in partitions.contains { stored[$0]?.offset != nil } }.keys
-            .sorted()
-    }
-
     /// Returns the records that store `offsets`, sorted by key. A nil offset becomes a tombstone.
     public func entries(
         storing offsets: [SourcePartition: SourceOffset?], of connector: String

@@ -356,7 +356,7 @@ final class BinlogDecoder {
         position: inout BinlogPosition
     ) throws {
         guard transaction?.isIgnored != true else { return }
-        try requestChecksOfCascades(from: event, operation: format.operation)
+        try recordCascades(from: event, operation: format.operation)
         guard var rows = try RowsDecoder(event, format: format, tables: tables) else { return }
         guard let transaction, transaction.hasBegun else { throw UndecodableEvent.malformed }
         let table = rows.table
@@ -401,15 +401,15 @@ final class BinlogDecoder {
         for cells in signals { execute(signal: cells, position: &position) }
     }
 
-    /// Requests a check of the tables that a rows event may have changed through cascading foreign keys.
-    private func requestChecksOfCascades(from event: BinlogEvent, operation: EventWriter.Operation)
+    /// Records missed events in the tables that a rows event may have changed through cascading foreign keys.
+    private func recordCascades(from event: BinlogEvent, operation: EventWriter.Operation)
         throws
     {
         guard operation != .create, !cascades.isEmpty, let parent = try tables.tableName(of: event)
         else { return }
         for child in cascades.tablesAffected(by: operation, of: parent) {
-            writer.events.checks.request(
-                of: child.description,
+            writer.events.checks.recordLostEvents(
+                in: child.description,
                 because:
                     "A foreign key may have cascaded a change of \(parent), which the server does not log",
                 isRecurring: true)

@@ -1,6 +1,7 @@
 internal import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
+internal import ConnectVerification
 internal import SQLClient
 
 /// The database connections of a task, and the state that depends on these connections. The task may discard the
@@ -51,6 +52,7 @@ final class BinlogSession {
         streams = writer.settings[MySQLKeys.snapshotMode] != .initialOnly
         catalog = try MySQLCatalog(writer.settings, cancellation: cancellation)
         grants = try catalog.grantsDigest()
+        catalog.identifyConnector(named: context.connectorName, to: writer.events)
         let environment = TableEnvironment(
             settings: writer.settings, characterSets: catalog.characterSets,
             sourceSchema: writer.sourceSchema, warnings: warnings)
@@ -154,7 +156,9 @@ final class BinlogSession {
         // The fingerprint omits the table's definition, because the binlog has every DDL statement. The fingerprint
         // lists the cascading foreign keys, because a new key may have changed rows before this method found the key.
         checks.update(
-            to: captured.map { ($0, decoder.cascades.fingerprint(of: $0)) }, existing: existing)
+            to: captured.map {
+                ($0, .init(definition: "", logging: decoder.cascades.fingerprint(of: $0)))
+            }, existing: existing)
     }
 
     /// Requests a snapshot of the tables that the user could not see during the first snapshot, and that a later grant

@@ -30,6 +30,14 @@ struct StatementDecoder {
                 writer.events.checks.request(
                     of: name.description, because: "DDL has changed the table")
             }
+            for change in effects.tables {
+                guard let previous = change.previousName, previous != change.name,
+                    try settings.captures(change.name)
+                else { continue }
+                writer.events.checks.recordLostEvents(
+                    in: change.name.description,
+                    because: "The table may have been changed under the name \(previous)")
+            }
             if let name = effects.truncated, let table = try tables.table(named: name) {
                 let source = writer.sourceField(
                     place.source, database: name.schema, table: name.table)
@@ -71,7 +79,7 @@ struct StatementDecoder {
     }
 
     /// Throws if a statement that is logged as text instead of rows writes to a captured table. If the statement writes
-    /// to other tables, this method requests a check of all captured tables.
+    /// to other tables, this method records that all captured tables may have missed events.
     private func checkStatementTargets(of effects: StatementEffects) throws {
         guard let targets = effects.statementTargets else { return }
         let known = targets.filter { name in
@@ -84,10 +92,9 @@ struct StatementDecoder {
         }
         guard !targets.allSatisfy({ settings.isSystemDatabase($0.schema) }) else { return }
         // The statement may still have changed a captured table through a view, a trigger or a function.
-        writer.events.checks.withState {
-            $0.ledger.requestChecksOfAllTables(
-                because: "A session whose binlog_format is not ROW has logged a statement as text",
-                isRecurring: true)
-        }
+        writer.events.checks.recordLostEvents(
+            in: nil,
+            because: "A session whose binlog_format is not ROW has logged a statement as text",
+            isRecurring: true)
     }
 }

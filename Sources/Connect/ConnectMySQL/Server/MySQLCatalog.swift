@@ -77,11 +77,19 @@ final class MySQLCatalog {
     var identity: String { variables["server_uuid"] ?? variables["server_id"] ?? "" }
     var lowercasesNames: Bool { variables["lower_case_table_names"] == "1" }
 
+    /// Gives a writer the connector's ID. See `EventWriter.identifyConnector`.
+    func identifyConnector(named name: String, to writer: EventWriter) {
+        // MariaDB has no UUID, and unrelated servers often have the same server ID.
+        let location = isMariaDB ? ["hostname", "datadir"].compactMap { variables[$0] } : []
+        writer.identifyConnector(
+            named: name, port: Int(settings[MySQLKeys.port]), database: [identity] + location)
+    }
+
     func refreshVariables() throws {
         let query: SQLStatement = """
             SHOW GLOBAL VARIABLES WHERE Variable_name IN ('log_bin', 'binlog_format', 'binlog_row_image',
                 'binlog_row_value_options', 'binlog_checksum', 'log_slave_updates', 'log_replica_updates', 'gtid_mode',
-                'server_id', 'server_uuid', 'lower_case_table_names', 'character_set_server')
+                'server_id', 'server_uuid', 'lower_case_table_names', 'character_set_server', 'hostname', 'datadir')
             """
         variables = Dictionary(try connection.texts(query, count: 2).map { ($0[0], $0[1]) }) { $1 }
     }

@@ -37,6 +37,7 @@ final class CaptureSession {
         self.cancellation = cancellation
         let catalog = try PostgresCatalog(settings, warnings: warnings, cancellation: cancellation)
         self.catalog = catalog
+        try catalog.identifyConnector(named: context.connectorName, to: writer.events)
         decoder = ChangeDecoder(
             writer: writer, warnings: warnings,
             previousCommit: position.commit == .zero ? nil : position.commit,
@@ -76,8 +77,10 @@ final class CaptureSession {
         try PublicationCheck(catalog: catalog, coverage: coverage).updateWarnings()
         try NameSettingsCheck.updateWarnings(catalog: catalog, coverage: coverage)
         guard settings[PostgresKeys.snapshotMode] != .initialOnly else { return }
+        let tables = try TableFingerprints(catalog: catalog, coverage: coverage).read()
+        decoder.capturedNames = Dictionary(tables.map { ($0.table.id, $0.table.name) }) { $1 }
         checks.update(
-            to: try TableFingerprints(catalog: catalog, coverage: coverage).read(),
+            to: tables.map { ($0.table.name, $0.fingerprint) },
             existing: coverage.tables.map(\.name))
         try ReplicationSetup(catalog: catalog).checkActiveSlot()
         if isStandby, stream != nil { try updateTimeline(of: &position) }

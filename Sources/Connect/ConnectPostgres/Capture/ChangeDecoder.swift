@@ -1,6 +1,7 @@
 internal import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
+internal import ConnectVerification
 internal import SQLClient
 
 /// A decoder that converts the pgoutput messages of one replication connection into change events. The decoder
@@ -19,6 +20,9 @@ final class ChangeDecoder {
         var captured: CapturedTable?
         var isSignalTable: Bool
     }
+
+    /// The names that the captured tables had at the last check of the catalog, by OID.
+    var capturedNames: [UInt32: TableName] = [:]
 
     private let settings: PostgresSettings
     private let writer: PostgresEventWriter
@@ -53,6 +57,14 @@ final class ChangeDecoder {
         case "C": try decodeCommit(&message, position: &position)
         case "R":
             let relation = try message.readRelation()
+            // A Relation message precedes the first change after each rename.
+            if let name = capturedNames[relation.id], name != relation.name,
+                name.description != settings.signalTable
+            {
+                writer.events.checks.recordLostEvents(
+                    in: name.description,
+                    because: "The table was changed under the name \(relation.name)")
+            }
             tables[relation.id] = KnownTable(
                 captured: try settings.common.captures(relation.name) ? resolve(relation) : nil,
                 isSignalTable: relation.name.description == settings.signalTable)

@@ -44,6 +44,15 @@ final class PostgresCatalog {
         mapper = TypeMapper(settings, moneyScale: Int32(min(max(scale, 0), 18)))
     }
 
+    /// Gives a writer the connector's ID. See `EventWriter.identifyConnector`.
+    func identifyConnector(named name: String, to writer: EventWriter) throws {
+        let query: SQLStatement =
+            "SELECT system_identifier::text, current_database()::text FROM pg_control_system()"
+        writer.identifyConnector(
+            named: name, port: Int(settings[PostgresKeys.port]),
+            database: try connection.row(query, count: 2).map { $0.text ?? "" })
+    }
+
     /// Runs `body` in a read-only transaction that has the connector's session settings.
     func inTransaction<Result>(_ body: () throws -> Result) throws -> Result {
         try connection.executeScript(

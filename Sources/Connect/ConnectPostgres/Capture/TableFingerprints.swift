@@ -1,5 +1,6 @@
 internal import ConnectCapture
 internal import ConnectDatabase
+internal import ConnectVerification
 internal import SQLClient
 
 /// The query that detects DDL, which the replication stream does not report (decision 0375).
@@ -8,6 +9,9 @@ internal import SQLClient
 /// its partitions. An `xmin` also reveals a change that was later reverted. The fingerprint uses the table's row in
 /// `pg_type` instead of its row in `pg_class`. A rename changes both rows, whereas `GRANT` and storage parameters,
 /// which cannot affect events, change only the row in `pg_class`.
+///
+/// A separate text consists of the table's OID and of the catalog rows that publish the table. That text changes only
+/// if the stream may have omitted changes. `ChangeDecoder` detects the changes that were made under another name.
 ///
 /// Adding a table to a publication does not wait for the transactions that are writing to the table, and the stream
 /// omits the changes that these transactions have already made. The fingerprint therefore also shows whether such a
@@ -19,7 +23,9 @@ struct TableFingerprints {
     private var settings: PostgresSettings { catalog.settings }
 
     /// Returns the tables that have a topic, and their fingerprints.
-    func read() throws -> [(name: TableName, fingerprint: String)] {
+    func read() throws -> [(
+        table: PostgresCatalog.Table, fingerprint: TableCheckLedger.Fingerprint
+    )] {
         let versions = try readVersions()
         let trees = Dictionary(grouping: coverage.tables, by: \.rootID)
         // If the connector has no list of tables and does not maintain the publication, the user selects the tables
@@ -31,22 +37,33 @@ struct TableFingerprints {
             .filter { usesFilters || coverage.isStreamed($0) || $0.isUnlogged }
             .map { table in
                 let members = table.isPartitioned ? trees[table.rootID] ?? [] : [table]
-                let texts = members.map { member in
-                    let version = versions[member.id]
-                    // If the stream omits the writes to a table, only the server's statistics show those writes.
-                    let writes = coverage.isStreamed(member) ? nil : version?.writes
-                    return "\(version?.catalog ?? "")+\(writes ?? "")"
+                let definition = members.map { versions[$0.id]?.definition ?? "" }
+                // If the stream omits the writes to a table, only the server's statistics show those writes.
+                let omitted = members.filter { !coverage.isStreamed($0) }.map {
+                    versions[$0.id]?.writes ?? ""
                 }
-                return (table.name, texts.joined(separator: " "))
+                let logging = [String(table.id), versions[table.id]?.publication ?? ""] + omitted
+                return (
+                    table,
+                    TableCheckLedger.Fingerprint(
+                        definition: definition.joined(separator: " "),
+                        logging: logging.joined(separator: " "))
+                )
             }
     }
 
-    /// Returns, by OID, the versions of each table's catalog rows, and the table's number of written rows.
-    private func readVersions() throws -> [UInt32: (catalog: String, writes: String)] {
+    /// Returns, by OID, the versions of the catalog rows that define and that publish each table, and the table's
+    /// number of written rows.
+    private func readVersions() throws -> [UInt32: (
+        definition: String, publication: String, writes: String
+    )] {
         let hasFilters = catalog.connection.serverVersion >= 150_000
+        // The row in `pg_depend` changes when a table moves out of a published schema, and when the table moves back.
         let schemas = """
-            (SELECT string_agg(n.xmin::text, ',' ORDER BY n.oid) FROM pg_publication_namespace n
-                WHERE pnpubid = p.oid AND pnnspid IN (SELECT relnamespace FROM pg_class WHERE oid = ANY (lineage)))
+            (SELECT string_agg(concat(n.xmin, ':', d.xmin), ',' ORDER BY n.oid, objid)
+                FROM pg_publication_namespace n JOIN pg_depend d ON refobjid = pnnspid
+                WHERE pnpubid = p.oid AND refclassid = 'pg_namespace'::regclass
+                    AND classid = 'pg_class'::regclass AND objid = ANY (lineage))
             """
         let schemaVersions = """
             UNION ALL SELECT n.xmin FROM pg_publication_namespace n WHERE pnpubid = p.oid
@@ -56,16 +73,14 @@ struct TableFingerprints {
                 SELECT t.relation, x.transactionid FROM locks t JOIN locks x USING (virtualtransaction)
                 WHERE t.mode = 'RowExclusiveLock' AND x.locktype = 'transactionid' AND x.mode = 'ExclusiveLock'
                     AND t.database = (SELECT oid FROM pg_database WHERE datname = current_database()))
-            SELECT c.oid, concat_ws('/', c.oid, c.relfilenode, c.relpersistence, c.relreplident, p.xmin,
-                    \(sql: hasFilters ? schemas : "''"), (SELECT xmin FROM pg_type WHERE oid = c.reltype),
+            SELECT c.oid, concat_ws('/', c.oid, c.relfilenode, c.relpersistence, c.relreplident,
+                    (SELECT xmin FROM pg_type WHERE oid = c.reltype),
                     (SELECT xmin FROM pg_namespace WHERE oid = c.relnamespace),
                     (SELECT string_agg(concat(a.xmin, ':', (SELECT sum(e.xmin::text::bigint) FROM pg_enum e
                             JOIN pg_type t ON enumtypid IN (t.oid, typelem, typbasetype) WHERE t.oid = atttypid)),
                         ',' ORDER BY attnum) FROM pg_attribute a WHERE attrelid = c.oid AND attnum > 0),
                     (SELECT string_agg(concat(indexrelid, indisprimary, indisreplident, indisvalid), ','
                         ORDER BY indexrelid) FROM pg_index WHERE indrelid = c.oid AND indisunique),
-                    (SELECT string_agg(r.xmin::text, ',' ORDER BY r.oid) FROM pg_publication_rel r
-                        WHERE prpubid = p.oid AND prrelid = ANY (lineage)),
                     (SELECT string_agg(i.xmin::text, ',' ORDER BY inhrelid) FROM pg_inherits i
                         WHERE inhrelid = ANY (lineage)),
                     (SELECT 'writer' FROM writers w WHERE w.relation = c.oid AND EXISTS (
@@ -73,14 +88,17 @@ struct TableFingerprints {
                             UNION ALL SELECT r.xmin FROM pg_publication_rel r
                                 WHERE prpubid = p.oid AND prrelid = ANY (lineage)) published(id)
                         WHERE age(published.id) >= 0 AND age(published.id) < age(w.transactionid)) LIMIT 1)),
+                concat_ws('/', p.xmin, \(sql: hasFilters ? schemas : "''"),
+                    (SELECT string_agg(r.xmin::text, ',' ORDER BY r.oid) FROM pg_publication_rel r
+                        WHERE prpubid = p.oid AND prrelid = ANY (lineage))),
                 (pg_stat_get_tuples_inserted(c.oid) + pg_stat_get_tuples_updated(c.oid)
                     + pg_stat_get_tuples_deleted(c.oid))::text
             FROM pg_class c LEFT JOIN pg_publication p ON pubname = \(settings[PostgresKeys.publication]),
                 LATERAL (SELECT ARRAY(SELECT relid::oid FROM pg_partition_ancestors(c.oid)) || c.oid) l(lineage)
             WHERE c.relkind IN ('r', 'p') AND c.oid >= 16384 AND c.relpersistence <> 't'
             """
-        let rows = try catalog.connection.rows(query, count: 3).map {
-            ($0[0].objectID, (catalog: $0[1].text ?? "", writes: $0[2].text ?? ""))
+        let rows = try catalog.connection.rows(query, count: 4).map {
+            ($0[0].objectID, ($0[1].text ?? "", $0[2].text ?? "", $0[3].text ?? ""))
         }
         return Dictionary(rows) { first, _ in first }
     }

@@ -20,6 +20,9 @@ extension TableCheckLedger {
     package init(stored json: JSONValue, settingsDigest: String) {
         self.init()
         isComplete = json["complete"]?.bool ?? false
+        writerID = json["writer"]?.string.map(WriterID.init(text:))
+        absentTables = json["absent"]?.array?.compactMap(\.string) ?? []
+        if json["lost"]?.bool == true { unlistedLoss = Self.restoredSuspicion }
         let hasSameSettings = json["settings"]?.string == settingsDigest
         for member in json["tables"]?.members ?? [] {
             let parts = (member.value.string ?? "").split(
@@ -27,7 +30,9 @@ extension TableCheckLedger {
             guard parts.count == 4 else { continue }
             let flags = parts[3]
             let digests = parts[0].split(separator: ".", omittingEmptySubsequences: false)
-            var entry = Entry(fingerprint: String(digests[0]))
+            let fingerprint = digests[0].split(separator: "/", omittingEmptySubsequences: false)
+                .map(String.init)
+            var entry = Entry(fingerprint: fingerprint[0], logging: fingerprint.dropFirst().first)
             if digests.count >= 3 {
                 entry.topic = TopicDigest(
                     name: String(digests[1]), id: String(digests[2]),
@@ -45,11 +50,10 @@ extension TableCheckLedger {
         }
     }
 
-    /// Returns the JSON text for an offset. Each table has the form `fingerprint:time:differing rows:flags`. The
-    /// fingerprint has the suffix `.topic name.topic ID`, which consists of digests. The suffix `.e` follows if records
-    /// of the topic have expired.
+    /// Returns the JSON text for an offset. Each table has the form `definition/logging:time:differing rows:flags`. The
+    /// first part has the suffix `.topic name.topic ID`, and consists of digests. The suffix `.e` follows if records of
+    /// the topic have expired.
     package func stored(settingsDigest: String) -> String {
-        let entries = entries.merging(absentEntries) { captured, _ in captured }
         // Store the tables that have a warning first, because the size limit may cut off the list, and a restarted task
         // cannot detect the cause of such a warning again.
         let ordered = entries.map { ($1.suspicion == nil && $1.differingRows == nil ? 1 : 0, $0) }
@@ -61,7 +65,13 @@ extension TableCheckLedger {
             guard bytes <= Self.storedBytesMax else { break }
             members.append(JSONValue.Member(name: name, value: .string(text)))
         }
+        let hasUnlistedLoss =
+            unlistedLoss != nil
+            || ordered.dropFirst(members.count).contains { hasLostEvents(in: $1) }
         return JSONValue(fields: [
+            "writer": writerID.map { .string($0.text) },
+            "absent": absentTables.isEmpty ? nil : .array(absentTables.map(JSONValue.string)),
+            "lost": hasUnlistedLoss ? .bool(true) : nil,
             "settings": .string(settingsDigest),
             "complete": .bool(isComplete && members.count == entries.count),
             "tables": .object(members),
@@ -95,6 +105,7 @@ extension TableCheckLedger {
         let time = entry.checkedAt.map { String($0) } ?? ""
         var topic = entry.topic.map { ".\($0.name).\($0.id)" } ?? ""
         if entry.topic?.hasExpiredRecords == true { topic += ".e" }
-        return [entry.fingerprint + topic, time, rows, flags].joined(separator: ":")
+        let logging = entry.logging.map { "/\($0)" } ?? ""
+        return [entry.fingerprint + logging + topic, time, rows, flags].joined(separator: ":")
     }
 }

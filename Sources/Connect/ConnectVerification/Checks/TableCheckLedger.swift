@@ -26,6 +26,18 @@ package struct TableCheckLedger: Sendable {
         package static let intermediate = Ticket(sequence: -1)
     }
 
+    /// The two texts with which a connector describes a captured table.
+    package struct Fingerprint: Sendable {
+        /// A text that changes with each DDL statement that can change rows. A comparison sees all effects of such DDL.
+        let definition: String
+        /// A text that changes if the log may have omitted inserts, updates or deletes of the table for some time.
+        let logging: String
+
+        package init(definition: String, logging: String) {
+            (self.definition, self.logging) = (definition, logging)
+        }
+    }
+
     struct Request: Sendable {
         var sequence: Int
         var notBefore: Int64 = 0
@@ -37,13 +49,16 @@ package struct TableCheckLedger: Sendable {
     struct Suspicion: Sendable {
         /// A sentence without a final period that describes the incident.
         let event: String
-        /// True if consumers have probably missed events. No comparison can show which events are missing, so only the
+        /// True if consumers may have missed events. No comparison can show which events are missing, so only the
         /// user can clear such a suspicion. A conclusive comparison clears any other suspicion.
         var hasLostEvents = false
     }
 
     struct Entry: Sendable {
+        /// The digest of `Fingerprint.definition`.
         var fingerprint = TableCheckLedger.digest(of: "")
+        /// The digest of `Fingerprint.logging`, or nil if no list of the captured tables has had the table yet.
+        var logging: String?
         /// The table's topic, with the state that the topic had when it was last listed.
         var topic: TopicDigest?
         var outcome: Outcome?
@@ -57,6 +72,9 @@ package struct TableCheckLedger: Sendable {
         var backoffEnd: Int64 = 0
     }
 
+    /// The maximum number of remembered tables that are no longer captured.
+    private static let absentTablesMax = 100
+    private static let loggingDigestLength = 6
     private static let retryDelayMin: Int64 = 1_000
     private static let retryDelayMax: Int64 = 600_000
     /// The backoff before a check that a recurring event has requested, as a multiple of the time that the previous
@@ -64,9 +82,13 @@ package struct TableCheckLedger: Sendable {
     private static let backoffFactor: Int64 = 10
 
     var entries: [String: Entry] = [:]
-    /// The tables that had lost events when they ceased to be captured, for example because of a rename. Each entry has
-    /// only the suspicion, which applies again if the table returns.
-    var absentEntries: [String: Entry] = [:]
+    /// The tables that have ceased to be captured, for example because of a rename, with the latest table last. If such
+    /// a table returns, its consumers have missed the changes of the meantime.
+    var absentTables: [String] = []
+    /// A loss of events that may affect the tables without an entry. `update` applies the loss to these tables.
+    var unlistedLoss: String?
+    /// The connector's ID, or nil if the task has never connected to the database.
+    package var writerID: WriterID? { didSet { version += 1 } }
     /// True once the ledger has listed all captured tables. From then on, a table without an entry is a new table.
     var isComplete = false
     /// A number that changes whenever the status or the stored form may have changed.
@@ -81,35 +103,47 @@ package struct TableCheckLedger: Sendable {
 
     /// Records the captured tables, and requests a check of each table that is new or has another fingerprint.
     ///
-    /// - Parameter fingerprints: A text for each table that changes with the table's definition.
     /// - Returns: The tables that are no longer captured.
-    package mutating func update(to fingerprints: [String: String]) -> [String] {
+    package mutating func update(to fingerprints: [String: Fingerprint]) -> [String] {
         let removed = entries.keys.filter { fingerprints[$0] == nil }.sorted()
-        for name in removed {
-            let suspicion = entries.removeValue(forKey: name)?.suspicion
-            if suspicion?.hasLostEvents == true {
-                absentEntries[name] = Entry(suspicion: suspicion)
-            }
-        }
+        for name in removed { entries[name] = nil }
         if !removed.isEmpty || !isComplete { version += 1 }
-        for (name, text) in fingerprints.sorted(by: { $0.key < $1.key }) {
-            let fingerprint = Self.digest(of: text)
-            if let known = entries[name] {
-                guard known.fingerprint != fingerprint else { continue }
-                requestCheck(of: name, because: "DDL has changed the table or the way it is logged")
-            } else if let absent = absentEntries.removeValue(forKey: name) {
-                entries[name] = absent
-                requestCheck(of: name, because: nil)
-            } else if isComplete {
-                requestCheck(of: name, because: "The table was added to the captured tables")
-            } else {
-                requestCheck(of: name, because: nil)
-            }
-            entries[name]?.fingerprint = fingerprint
-            version += 1
+        for (name, fingerprint) in fingerprints.sorted(by: { $0.key < $1.key }) {
+            update(name, to: fingerprint)
         }
-        isComplete = true
+        absentTables = Array(
+            (absentTables.filter { fingerprints[$0] == nil && !removed.contains($0) } + removed)
+                .suffix(Self.absentTablesMax))
+        (isComplete, unlistedLoss) = (true, nil)
         return removed
+    }
+
+    private mutating func update(_ table: String, to fingerprint: Fingerprint) {
+        let definition = Self.digest(of: fingerprint.definition)
+        let logging = String(Self.digest(of: fingerprint.logging).suffix(Self.loggingDigestLength))
+        let known = entries[table]
+        guard known?.fingerprint != definition || known?.logging != logging else { return }
+        if absentTables.contains(table) {
+            recordLostEvents(in: table, because: "The table was not captured for some time")
+        } else if let earlier = known?.logging, earlier != logging {
+            recordLostEvents(
+                in: table,
+                because:
+                    "The table was replaced, or its changes were not logged or published for some time"
+            )
+        } else if known?.logging == nil, let unlistedLoss {
+            recordLostEvents(in: table, because: unlistedLoss)
+        } else if let known {
+            if known.fingerprint != definition {
+                requestCheck(of: table, because: "DDL has changed the table")
+            }
+        } else {
+            requestCheck(
+                of: table, because: isComplete ? "The table was added to the captured tables" : nil)
+        }
+        entries[table]?.fingerprint = definition
+        entries[table]?.logging = logging
+        version += 1
     }
 
     /// Requests a check of a table.
@@ -129,18 +163,17 @@ package struct TableCheckLedger: Sendable {
         entries[table] = entry
     }
 
-    package mutating func requestChecksOfAllTables(because event: String, isRecurring: Bool = false)
-    {
-        for name in tables { requestCheck(of: name, because: event, isRecurring: isRecurring) }
-    }
-
-    /// Records that consumers have probably missed events, and requests a check. The warning remains until
+    /// Records that consumers may have missed events, and requests a check. The warning remains until
     /// `acceptSuspicions` is called, even if a check finds no difference.
     ///
     /// - Parameter table: The affected table, or nil if any table may be affected.
     package mutating func recordLostEvents(
         in table: String?, because event: String, isRecurring: Bool = false
     ) {
+        if table == nil, !isComplete {
+            unlistedLoss = event
+            version += 1
+        }
         for name in table.map({ [$0] }) ?? tables {
             requestCheck(of: name, because: event, isRecurring: isRecurring)
             guard !hasLostEvents(in: name) else { continue }
@@ -171,7 +204,7 @@ package struct TableCheckLedger: Sendable {
     /// the user has accepted that some tables cannot be verified.
     package mutating func acceptSuspicions() {
         for name in tables { entries[name]?.suspicion = nil }
-        absentEntries = [:]
+        unlistedLoss = nil
         version += 1
     }
 

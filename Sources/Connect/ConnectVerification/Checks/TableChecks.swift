@@ -39,7 +39,16 @@ package final class TableChecks: Sendable {
     }
 
     /// Requests a check of a table. See `TableCheckLedger.requestCheck`.
-    package func request(of table: String, because event: String, isRecurring: Bool = false) {
-        withState { $0.ledger.requestCheck(of: table, because: event, isRecurring: isRecurring) }
+    package func request(of table: String, because event: String) {
+        withState { $0.ledger.requestCheck(of: table, because: event) }
+    }
+
+    /// Records that consumers may have missed events. See `TableCheckLedger.recordLostEvents`.
+    package func recordLostEvents(
+        in table: String?, because event: String, isRecurring: Bool = false
+    ) {
+        withState {
+            $0.ledger.recordLostEvents(in: table, because: event, isRecurring: isRecurring)
+        }
     }
 }

@@ -17,11 +17,9 @@ package enum InconclusiveCause: Equatable, Sendable {
     case discardedDeletes
     /// Retention or a DeleteRecords request has removed records from the topic.
     case expiredRecords
-    /// The named connector writes to the topic with the same `topic.prefix`.
-    case sharedPrefix(connector: String)
-    /// The named connector, which may have been deleted, has stored offsets for the same `topic.prefix`.
-    case reusedPrefix(connector: String)
-    /// The latest record of a key does not show that the record belongs to a compared table.
+    /// A table has no key, and a record of the table does not show that this connector has written the record.
+    case unknownWriter
+    /// The latest record of a key does not show that this connector has written the record for a compared table.
     case foreignRecord
     /// The topic has only a placeholder for a value, and no earlier record with that value.
     case placeholder
@@ -36,8 +34,8 @@ package enum InconclusiveCause: Equatable, Sendable {
     /// explains a finding.
     var canHideDifferences: Bool {
         switch self {
-        case .omittedRows, .reusedPrefix, .placeholder: false
-        case .unreadableLayout, .omittedChanges, .discardedDeletes, .expiredRecords, .sharedPrefix,
+        case .omittedRows, .unknownWriter, .placeholder: false
+        case .unreadableLayout, .omittedChanges, .discardedDeletes, .expiredRecords,
             .foreignRecord, .skippedRecord, .skippedRow, .skippedValues:
             true
         }
@@ -50,11 +48,10 @@ package enum InconclusiveCause: Equatable, Sendable {
     func explains(_ finding: TableComparisonResult.Finding, isKeyless: Bool) -> Bool {
         let lacksRecords = finding == .onlyInTable || finding == .undecided
         return switch self {
-        case .unreadableLayout, .omittedChanges, .sharedPrefix, .foreignRecord, .skippedRecord: true
+        case .unreadableLayout, .omittedChanges, .foreignRecord, .skippedRecord: true
         case .omittedRows: lacksRecords
         case .expiredRecords: lacksRecords || isKeyless
-        case .reusedPrefix: finding == .onlyInTopic || finding == .different
-        case .discardedDeletes: finding == .onlyInTopic
+        case .discardedDeletes, .unknownWriter: finding == .onlyInTopic
         case .skippedRow: finding == .onlyInTopic || isKeyless
         case .placeholder, .skippedValues: false
         }
@@ -75,17 +72,11 @@ package enum InconclusiveCause: Equatable, Sendable {
         case .expiredRecords:
             "Kafka has deleted the topic's oldest records, so a comparison cannot find a missing delete event for "
                 + "their rows. A topic keeps all keys only with cleanup.policy=compact."
-        case .sharedPrefix(let connector):
-            "The connector \(connector) has the same topic.prefix and writes to the same topic, so the records of "
-                + "the two connectors cannot be distinguished. Give each connector its own topic.prefix."
-        case .reusedPrefix(let connector):
-            "Some records differ from the table, but they may belong to the connector \(connector), which has stored "
-                + "offsets for the same topic.prefix. If that connector captured the same database and is no longer "
-                + "needed, reset its offsets."
-        case .foreignRecord:
-            "Some records differ from the table, but they may belong to another connector or table. Records show "
-                + "their origin in the field source, or in the context headers together with the add.fields or "
-                + "add.headers entries db and table of ExtractNewRecordState."
+        case .foreignRecord, .unknownWriter:
+            "Some records differ from the table, but they may belong to another connector or table. A record shows "
+                + "its connector in the context headers, unless Debezium has written it. A record shows its table in "
+                + "the field source, or with the add.fields or add.headers entries db and table of "
+                + "ExtractNewRecordState."
         case .placeholder:
             "The topic has only a placeholder for some values, because it lacks the earlier records of their rows. "
                 + "To add the values, request an incremental snapshot."

@@ -95,6 +95,11 @@ package final class TableComparison {
                 columns: digests(of: row, in: group), payload: payload))
     }
 
+    /// Counts rows that the caller has found to be equal to their records, and has therefore not added.
+    package func countEqualRows(_ count: Int, in group: Int) {
+        groups[group].result.rowCount += Int64(count)
+    }
+
     package func add(
         _ effect: RowEffect, from origin: TopicRecordOrigin, to group: Int, payload: [UInt8] = []
     ) throws {

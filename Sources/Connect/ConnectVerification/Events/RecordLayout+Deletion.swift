@@ -5,9 +5,8 @@ package import ConnectAPI
 /// The row no longer exists, and a record cannot be converted back into a row. A repair therefore takes the key's last
 /// record, and applies the differences between a sample write and the sample deletion of the same row.
 extension RecordLayout {
-    /// True if `deletion(after:)` produces the same records for a sample row as the connector's pipeline does. The
-    /// result is false if the records would contain values of the sample row, for example in a header.
-    package var canConstructDeletions: Bool {
+    /// Returns true if `deletion(after:)` produces the same records for a sample row as the connector's pipeline does.
+    func reproducesSampleDeletion() -> Bool {
         let expected = samples.withOtherRow
         return deletion(after: expected.create).elementsEqual(expected.deletion) {
             ValueDigest($0.value.value) == ValueDigest($1.value.value) && $0.headers == $1.headers

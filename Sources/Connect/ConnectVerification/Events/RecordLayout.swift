@@ -1,3 +1,4 @@
+internal import Bytes
 package import ConnectAPI
 
 /// The rules by which a verification reads the records of one captured table: where a record has its row, which fields
@@ -16,12 +17,16 @@ package struct RecordLayout {
     /// The columns whose values identify a row if the records have no key (decision 0415).
     private let keylessColumns: Set<String>?
     private let origin: RecordOrigin
+    /// The connector's ID, or nil if its events have no context headers.
+    private let writer: WriterID?
     let samples: SampleRecords
     /// The names of the nested fields that lead from a record's value to the row, such as `after`.
     let rowPath: [String]
     private var metadataFields: Set<String> = []
     /// The markers that all records of delete events have. The list is empty if the row of such a record is null.
     private var deletionMarkers: [DeletionMarker] = []
+    /// False if the records of `deletion(after:)` would contain values of the sample row, for example in a header.
+    package private(set) var canConstructDeletions = false
 
     package var isKeyless: Bool { keylessColumns != nil }
 
@@ -38,10 +43,12 @@ package struct RecordLayout {
     {
         samples = try SampleRecords(
             event: event, writesTombstones: writesTombstones, pipeline: pipeline)
-        origin = RecordOrigin(samples)
+        (origin, writer) = (RecordOrigin(samples), WriterID(of: event))
         rowPath = Self.findRowPath(in: samples)
-        guard samples.snapshot.key.value.isNull else {
-            keylessColumns = nil
+        let hasKey = !samples.snapshot.key.value.isNull
+        keylessColumns = hasKey ? nil : ChangeEventContents.columnNames(of: samples.snapshot) ?? []
+        canConstructDeletions = reproducesSampleDeletion()
+        guard !hasKey else {
             try findMetadataFields()
             findDeletionMarkers()
             try checkSamples()
@@ -50,7 +57,6 @@ package struct RecordLayout {
         guard event.key.value.isNull else {
             throw ConnectError(.data, "The transforms remove the key from the events.")
         }
-        keylessColumns = ChangeEventContents.columnNames(of: samples.snapshot) ?? []
         do { try checkSamples() } catch {
             throw ConnectError(
                 .data, "The events have no key, and their records lack the complete old row.",
@@ -78,12 +84,45 @@ package struct RecordLayout {
         return [.write(DigestedRow(key: key, columns: columns))]
     }
 
-    /// Returns true if a record shows that the connector has written the record for this table.
+    /// Returns true if a record shows that a connector with this `topic.prefix` has written it for this table.
     ///
     /// - Parameter isOnlyTable: True if the connector cannot write the events of another table to the topic, so that
     ///   the record needs to name only the connector.
     package func isOwner(of record: ConnectRecord, isOnlyTable: Bool) -> Bool {
         origin.partsNamed(by: record).map { $0.connector && ($0.table || isOnlyTable) } ?? false
+    }
+
+    /// Returns true if a record shows that this connector has written it, whatever names other connectors use.
+    package func hasWriterID(_ record: ConnectRecord) -> Bool {
+        guard let writer else { return false }
+        return record.headers.contains {
+            $0.key == WriterID.headerName && writer.isPart(of: $0.value.value)
+        }
+    }
+
+    /// Returns an empty index for the table's records, or nil if the bytes of a record do not show where its row ends.
+    ///
+    /// - Parameter event: The snapshot event from which this layout was derived.
+    package func makeIndex(event: ConnectRecord, pipeline: some EventPipeline, keysMax: Int)
+        throws(ConnectError) -> EncodedRowIndex?
+    {
+        let value = samples.snapshot.value.value
+        guard !isKeyless, metadataFields.isEmpty, deletionMarkers.isEmpty,
+            let names = value.namedFields?.map(\.name)
+        else { return nil }
+        guard !rowPath.isEmpty else { return EncodedRowIndex(terminator: [], keysMax: keysMax) }
+        // In Debezium's envelope, the version is the first value that follows the row.
+        guard rowPath == ["after"], names.starts(with: ["before", "after", "source"]),
+            let version = value[path: ["source", "version"]]?.string
+        else { return nil }
+        let terminator = Array(version.utf8)
+        let rows = try [event, event.withOtherRow].map { event throws(ConnectError) in
+            try pipeline.transform(event).flatMap(pipeline.encodeValue).map {
+                EncodedRowIndex.row(in: $0, before: terminator)
+            }
+        }
+        // The two results are equal if the converter writes the version before the row.
+        return rows[0] == rows[1] ? nil : EncodedRowIndex(terminator: terminator, keysMax: keysMax)
     }
 
     /// Returns true if the table has no key, and a record has a column that the table lacked at the time of the sample.

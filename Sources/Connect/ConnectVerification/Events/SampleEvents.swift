@@ -6,7 +6,6 @@ extension ConnectRecord {
     /// The fields of an event's `source` that are the same in all events of a table.
     private static let constantSourceFields = ["connector", "name", "db", "schema", "table"]
     private static let connectorHeader = "__debezium.context.connectorLogicalName"
-    private static let runHeader = "__debezium.context.runId"
     /// The amount that is added to a sample's timestamp. The amount exceeds a day in every time unit, so the date
     /// changes too.
     private static let largeIncrement: Int64 = 100_000_000_000_001
@@ -31,7 +30,7 @@ extension ConnectRecord {
             changes[field.name] = Self.otherMetadata(
                 than: value.value[field: field.name] ?? .null, field.schema)
         }
-        return replacing(changes).changingHeader(Self.runHeader)
+        return replacing(changes).changingHeader(WriterID.headerName)
     }
 
     /// The event of a row with another key and other values.

@@ -1,9 +1,13 @@
+package import Bytes
 package import ConnectAPI
 
 /// The transforms and the converters of a connector.
 package protocol EventPipeline {
     /// Returns an event after the transforms, or nil if a transform drops the event.
     func transform(_ event: ConnectRecord) throws(ConnectError) -> ConnectRecord?
+
+    /// Returns the encoded value of a record.
+    func encodeValue(of record: ConnectRecord) throws(ConnectError) -> SharedBytes?
 
     /// Encodes a record, and decodes the result as a consumer does. The headers of the result have the encoded bytes.
     func encodeAndDecode(_ record: ConnectRecord) throws(ConnectError) -> ConnectRecord

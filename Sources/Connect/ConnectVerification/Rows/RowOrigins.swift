@@ -6,7 +6,7 @@ package struct TopicRecordOrigin: Equatable {
     let timestamp: Int64
     /// True if the record was written around the time of the table scan, so that the scan may not have seen its change.
     let isInWindow: Bool
-    /// True if the record writes a row, and does not show that the row belongs to a compared table.
+    /// True if the record writes a row, and does not show that this connector has written it for a compared table.
     package var mayBeForeign = false
 
     package init(partition: Int, offset: Int64, timestamp: Int64, isInWindow: Bool) {

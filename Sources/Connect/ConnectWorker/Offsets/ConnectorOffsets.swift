@@ -27,15 +27,6 @@ final class ConnectorOffsets {
         ) { $1 }
     }
 
-    /// Returns the name of another connector, which may have been deleted, that has an offset for one of this
-    /// connector's source partitions.
-    func otherConnectorWithSamePartition(_ interruption: Interruption?) throws(ConnectError)
-        -> String?
-    {
-        let partitions = Array(try read(interruption).keys)
-        return shared.connectors(withOffsetsFor: partitions).first { $0 != connector }
-    }
-
     func write(_ offsets: [SourcePartition: SourceOffset?], within timeout: Duration)
         throws(ConnectError)
     {

@@ -86,11 +86,6 @@ final class OffsetStore: Sendable {
         return table.withLock { $0.offsets(of: connector) }
     }
 
-    /// Returns the connectors that have an offset for any of the partitions, as of the last call of `offsets`.
-    func connectors(withOffsetsFor partitions: [SourcePartition]) -> [String] {
-        table.withLock { $0.connectors(withOffsetsFor: partitions) }
-    }
-
     /// Returns the records that store `offsets`, for a caller that writes them in its own transaction.
     func entries(storing offsets: [SourcePartition: SourceOffset?], of connector: String)
         throws(ConnectError) -> [LogEntry]

@@ -13,7 +13,6 @@ extension RESTAPI {
         let isStarted = config.targetState(of: name) == .started
         let connector = VerifiedConnectorState(
             isStarted: isStarted, task: isStarted ? worker.verifiedTasks[name] : nil,
-            herder: herder,
             readFailure: { [self] in try failure(ofConnector: name) })
         try verifications.start(
             worker.makeConnectorSetup(config.requireConnector(call.name).settings),

@@ -213,6 +213,22 @@ final class RecordPipeline {
         return try result.get()
     }
 
+    /// Decodes only the key of a record. For `isCancelled`, see `decode`.
+    func decodeKey(of record: ProducerRecord, isCancelled: @escaping @Sendable () -> Bool)
+        throws(ConnectError) -> Value
+    {
+        let result = SchemaCancellation.withCheck(isCancelled) {
+            Result { () throws(ConnectError) in
+                try key.converter.decode(record.key?.array, topic: record.topic.text) { name in
+                    record.headers.last { $0.key == SharedBytes(utf8: name) }?.value?.array
+                }
+            }
+        }
+        if case .failure = result, isCancelled() { throw .interrupted }
+        nullWarnings?.warnIfNullWasReplaced(by: key.nullSource)
+        return try result.get().value
+    }
+
     private func convert(_ consumed: ConsumerRecord, withHeaders convertsHeaders: Bool)
         throws(RecordFailure) -> ConnectRecord
     {

@@ -1,10 +1,8 @@
 internal import Bytes
 internal import ClientRuntime
 internal import ConnectAPI
-internal import ConnectCore
 internal import ConnectVerification
 internal import Model
-internal import Ports
 private import Synchronization
 
 /// The records with which a repair writes or deletes one row.
@@ -53,14 +51,11 @@ final class VerifiedTask: Sendable {
     private static let queuedBytesMax = 4 << 20
 
     let checks: TableChecks
-    let herder: LoopBound<Herder>
     /// The signal that the task has ended.
     let end = Interruption()
     private let repair = Mutex<Repair?>(nil)
 
-    init(checks: TableChecks, herder: LoopBound<Herder>) {
-        (self.checks, self.herder) = (checks, herder)
-    }
+    init(checks: TableChecks) { self.checks = checks }
 
     // MARK: The repairing thread
 
@@ -175,10 +170,8 @@ final class VerifiedTasks: Sendable {
 extension TableChecks {
     /// Records a loss in all tables, because the worker does not know the table of a record that it has skipped.
     func recordSkippedRecord() {
-        withState {
-            $0.ledger.recordLostEvents(
-                in: nil, because: "The task has skipped a record because of errors.tolerance",
-                isRecurring: true)
-        }
+        recordLostEvents(
+            in: nil, because: "The task has skipped a record because of errors.tolerance",
+            isRecurring: true)
     }
 }

@@ -202,7 +202,7 @@ final class WorkerSourceTask: SourceTaskContext, WorkerTaskContext, TransactionC
         }
         producer.setOptions(options)
         guard let checks else { return }
-        let connection = VerifiedTask(checks: checks, herder: control.herder)
+        let connection = VerifiedTask(checks: checks)
         verified = (connection, nil)
         try services.worker.verifiedTasks.add(connection, services)
     }

@@ -60,8 +60,7 @@ enum BackgroundVerifier {
         var cause = "The connector no longer captures the table."
         var unchecked = Set(options.tables)
         do {
-            let connector = VerifiedConnectorState(isStarted: true, task: task, herder: task.herder)
-            { nil }
+            let connector = VerifiedConnectorState(isStarted: true, task: task) { nil }
             let session = try VerificationSession(services, options: options, connector: connector)
             { _ in }
             for result in try session.compareTables() { unchecked.subtract(result.tables) }

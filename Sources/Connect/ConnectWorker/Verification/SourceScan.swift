@@ -20,6 +20,18 @@ final class SourceScan {
         var hasOneTable = false
     }
 
+    /// The keys that a repair compares again, as a check has found them.
+    struct RepairScope {
+        /// The keys that differ or are undecided.
+        var keys = KeyFilter()
+        /// The check's indexes by topic. They exclude most other keys, which therefore need not be decoded.
+        var indexes: [String: EncodedRowIndex] = [:]
+    }
+
+    private typealias Sample = (event: ConnectRecord, layout: RecordLayout)
+
+    /// The maximum number of keys in all indexes of a scan. This number of keys needs about 64 MiB.
+    private static let indexedKeysMax = 1_500_000
     private static let rowsPerProgressReport: Int64 = 32
     /// How often a background scan checks whether DDL is waiting for the scan's lock.
     private static let lockProbeInterval = Duration.seconds(1)
@@ -29,21 +41,24 @@ final class SourceScan {
     private let router: TableRouter
     /// The keys that a repair compares, or nil to compare all keys. For a repair, the comparison also keeps the encoded
     /// records as payloads.
-    private let repairedKeys: KeyFilter?
+    private let repair: RepairScope?
     private var topics: [String: ScannedTopic] = [:]
-    private var windowStarts: [TopicPartition: Offset] = [:]
+    /// The index of each topic whose rows were first compared by their bytes.
+    private(set) var indexes: [String: EncodedRowIndex]
+    private var rangesBeforeWindow = TopicScanner.OffsetRanges()
     private var positions: [TopicPartition: Offset] = [:]
 
     init(
         _ session: VerificationSession, reader: any CapturedTableReader, router: TableRouter,
-        repairing keys: KeyFilter? = nil
+        repairing repair: RepairScope? = nil
     ) {
-        (self.session, self.reader, self.router, repairedKeys) = (session, reader, router, keys)
+        (self.session, self.reader, self.router, self.repair) = (session, reader, router, repair)
+        indexes = repair?.indexes ?? [:]
         session.beginComparison()
     }
 
-    /// Returns the layout of the table for which the connector has written a record, or nil if the record does not show
-    /// that it belongs to a compared table.
+    /// Returns the layout of the table that a record names, or nil if the record does not show that it belongs to a
+    /// compared table.
     func owner(of record: ConnectRecord) -> RecordLayout? {
         topics[record.topic].flatMap { topic in
             topic.layouts.first { $0.isOwner(of: record, isOnlyTable: topic.hasOneTable) }
@@ -55,12 +70,8 @@ final class SourceScan {
     /// Opens the window and reads the tables. A table that cannot be read does not affect the tables of other topics.
     func readTables(_ tables: [RoutedTable]) throws {
         let tablesByTopic = Dictionary(grouping: tables, by: \.topic)
-        windowStarts = try session.scanner.offsetRanges(of: tablesByTopic.keys.sorted())
-            .mapValues(\.upperBound)
+        rangesBeforeWindow = try session.scanner.offsetRanges(of: tablesByTopic.keys.sorted())
         try session.waitUntilStreamIsVisible()
-        // The source partition of a capture connector consists of its `topic.prefix`.
-        let otherConnector = try session.services.storedOffsets()
-            .otherConnectorWithSamePartition(session.services.interruption)
         for table in tables where tablesByTopic[table.topic]?.first?.name == table.name {
             let members = tablesByTopic[table.topic] ?? []
             let group = try members.map {
@@ -71,7 +82,6 @@ final class SourceScan {
                 session.comparison.abandon(
                     group, because: "\(error)".masking(session.services.secrets))
             }
-            if let otherConnector { declare(.reusedPrefix(connector: otherConnector), in: group) }
         }
         // The records of a table that is created after this query are in the window, so they cause no difference.
         guard try !router.mayMergeTables() else { return }
@@ -80,33 +90,71 @@ final class SourceScan {
 
     /// Reads the tables that share a topic, unless their comparison would be unable to prove any difference.
     private func readTables(_ tables: [RoutedTable], into group: Int) throws {
-        guard let layouts = try deriveLayouts(of: tables, in: group) else { return }
+        guard let samples = try deriveLayouts(of: tables, in: group) else { return }
+        let layouts = samples.map(\.layout)
         if layouts[0].isKeyless { session.comparison.declareKeyless(group) }
         for (table, layout) in zip(tables, layouts) {
             if let cause = try reader.omission(in: table.name) { declare(cause, in: group) }
             if layout.discardsDeletes { declare(.discardedDeletes, in: group) }
         }
-        if let other = try session.connectorWithSamePrefix(writingTo: tables[0].topic) {
-            declare(.sharedPrefix(connector: other), in: group)
-        }
         guard session.comparison.canFindDifferences(in: group) else { return }
+        let topic = tables[0].topic
+        var index =
+            repair == nil && tables.count == 1 ? try indexRecords(of: topic, samples[0]) : nil
         for (table, layout) in zip(tables, layouts) {
-            try readRows(of: table, layout: layout, into: group)
+            try readRows(of: table, layout: layout, into: group, index: &index)
         }
-        topics[tables[0].topic] = ScannedTopic(group: group, layouts: layouts)
+        topics[topic] = ScannedTopic(group: group, layouts: layouts)
+        guard let index else { return }
+        indexes[topic] = index
+        session.comparison.countEqualRows(index.matchedCount, in: group)
+        guard index.hasMatchedAllKeys else { return }
+        for (partition, range) in rangesBeforeWindow(of: topic) {
+            positions[partition] = range.upperBound
+        }
+    }
+
+    private func rangesBeforeWindow(of topic: String) -> TopicScanner.OffsetRanges {
+        rangesBeforeWindow.filter { $0.key.topic.text == topic }
+    }
+
+    /// Reads the records that precede the window into an index. Returns nil if the records do not allow an index.
+    private func indexRecords(of topic: String, _ sample: Sample) throws -> EncodedRowIndex? {
+        let keysMax = indexes.values.reduce(Self.indexedKeysMax) { $0 - $1.keyCount }
+        guard keysMax > 0,
+            var index = try sample.layout.makeIndex(
+                event: sample.event, pipeline: session, keysMax: keysMax)
+        else { return nil }
+        try session.readTopics(rangesBeforeWindow(of: topic)) { records in
+            for record in records {
+                try session.countRead()
+                try index.addRecord(
+                    key: record.key, value: record.value, partition: record.partition.partition
+                ) {
+                    do throws(ConnectError) {
+                        return try decodeKey(of: ProducerRecord(copying: record))
+                    } catch {
+                        // The comparison reports the record when it reads the topic.
+                        guard error.kind == .data else { throw error }
+                        return nil
+                    }
+                }
+            }
+        }
+        return index.isUsable ? index : nil
     }
 
     /// Returns the layout of each table's records, or nil if the records of any table cannot be read reliably.
-    private func deriveLayouts(of tables: [RoutedTable], in group: Int) throws -> [RecordLayout]? {
-        var layouts: [RecordLayout] = []
+    private func deriveLayouts(of tables: [RoutedTable], in group: Int) throws -> [Sample]? {
+        var samples: [Sample] = []
         for table in tables {
             try session.reportProgress("listing the tables")
             // A repair copies the sample's metadata into delete events, so read the sample after the window has begun.
             let event = try reader.sampleEvent(of: table.name)
             do throws(ConnectError) {
-                layouts.append(
-                    try RecordLayout(
-                        event: event, writesTombstones: reader.writesTombstones, pipeline: session))
+                let layout = try RecordLayout(
+                    event: event, writesTombstones: reader.writesTombstones, pipeline: session)
+                samples.append((event, layout))
             } catch {
                 guard error.kind == .data else { throw error }
                 let text = "\(table.name): \(error)".masking(session.services.secrets)
@@ -114,21 +162,23 @@ final class SourceScan {
                 return nil
             }
         }
-        guard Set(layouts.map(\.isKeyless)).count == 1 else {
+        guard Set(samples.map(\.layout.isKeyless)).count == 1 else {
             let text =
                 "A table without a key shares its topic with a table that has a key. "
                 + "Add a primary key, or set message.key.columns."
             declare(.unreadableLayout(text), in: group)
             return nil
         }
-        return layouts
+        return samples
     }
 
     private func declare(_ cause: InconclusiveCause, in group: Int) {
         session.comparison.declare(cause, in: group)
     }
 
-    private func readRows(of table: RoutedTable, layout: RecordLayout, into group: Int) throws {
+    private func readRows(
+        of table: RoutedTable, layout: RecordLayout, into group: Int, index: inout EncodedRowIndex?
+    ) throws {
         var count: Int64 = 0
         var nextProbe = session.services.uptime + Self.lockProbeInterval
         try reader.readRows(of: table.name) { event in
@@ -140,18 +190,22 @@ final class SourceScan {
             }
             count += 1
             try session.countRead()
-            let expected: (row: DigestedRow, record: ProducerRecord)?
+            let (row, record, verdict): (DigestedRow, ProducerRecord, EncodedRowIndex.Verdict?)
             do throws(ConnectError) {
-                expected = try expectedRow(for: event, in: table.topic, layout: layout)
+                guard let encoded = try expectedRecord(for: event, in: table.topic) else { return }
+                (record, verdict) = (encoded, index?.addRow(key: encoded.key, value: encoded.value))
+                guard verdict != .matches else { return }
+                row = try decodeRow(of: record, layout: layout)
             } catch {
                 return try session.countAsSkipped(
                     "A row of \(table.name)", in: group, after: error,
                     as: InconclusiveCause.skippedRow)
             }
-            guard let (row, record) = expected else { return }
-            try session.comparison.add(
-                row, to: group,
-                payload: repairedKeys == nil ? [] : Correction(record, for: event).payload)
+            guard repair?.keys.mayContain(row.key) != false else { return }
+            let payload = repair == nil ? [] : Correction(record, for: event).payload
+            try session.comparison.add(row, to: group, payload: payload)
+            // Add the row again in place of the earlier row, because the columns of a duplicate key are not compared.
+            if verdict == .duplicatesMatchedRow { try session.comparison.add(row, to: group) }
         }
         // The scan converts rows as the task does, so the comparison cannot detect a value that the conversion loses.
         if let cause = reader.missingValuesCause(in: table.name) {
@@ -173,45 +227,52 @@ final class SourceScan {
         nextProbe = session.services.uptime + Self.lockProbeInterval
     }
 
-    /// Returns the record of an event and the row that a consumer would decode from the record. Returns nil if a repair
-    /// does not compare the row's key.
-    private func expectedRow(for event: ConnectRecord, in topic: String, layout: RecordLayout)
-        throws(ConnectError) -> (row: DigestedRow, record: ProducerRecord)?
+    /// Returns the record that the task would write for an event, or nil if a repair does not compare the event's key.
+    private func expectedRecord(for event: ConnectRecord, in topic: String)
+        throws(ConnectError) -> ProducerRecord?
     {
         guard let record = try session.transform(event), record.topic == topic else {
             throw ConnectError(.data, "The transforms drop the row, or route it to another topic.")
         }
-        if repairedKeys != nil {
-            let key = ConnectRecord(topic: topic, key: record.key, value: .null)
-            guard try isCompared(session.encode(key)) else { return nil }
+        if repair != nil {
+            let key = try session.encode(ConnectRecord(topic: topic, key: record.key, value: .null))
+            guard indexes[topic]?.hasMatched(key: key.key) != true, try isCompared(key) else {
+                return nil
+            }
         }
-        let encoded = try session.encode(record)
-        let decoded = try session.decode(encoded)
+        return try session.encode(record)
+    }
+
+    /// Returns the row that a consumer would decode from the record of a table row.
+    private func decodeRow(of record: ProducerRecord, layout: RecordLayout) throws(ConnectError)
+        -> DigestedRow
+    {
+        let decoded = try session.decode(record)
         guard !layout.hasUnknownColumn(decoded) else {
             throw ConnectError(
                 .failed,
-                "The columns of the records for \(topic) have changed during the verification.",
+                "The columns of the records for \(decoded.topic) have changed during the verification.",
                 remedy: "Repeat the verification.")
         }
-        guard
-            case .write(let row)? = layout.effects(
-                of: decoded, isPlaceholder: reader.isPlaceholder)?
-                .last
-        else {
+        let effects = layout.effects(of: decoded, isPlaceholder: reader.isPlaceholder)
+        guard case .write(let row)? = effects?.last else {
             throw ConnectError(
                 .data, "The record for this row has no key, or looks like a deletion.")
         }
-        return repairedKeys?.mayContain(row.key) == false ? nil : (row, encoded)
+        return row
     }
 
-    /// Returns false if a record's key shows that a repair does not need the record. This method decodes only the key,
-    /// which is much cheaper than decoding the value.
+    /// Returns false if a record's key shows that a repair does not need the record.
     private func isCompared(_ record: ProducerRecord) throws(ConnectError) -> Bool {
-        guard let repairedKeys, record.key != nil else { return true }
-        var withoutValue = record
-        withoutValue.value = nil
-        let key = try session.decode(withoutValue).key.value
-        return key.isNull || repairedKeys.mayContain(RowKey(key))
+        guard let repair, let key = try decodeKey(of: record) else { return true }
+        return repair.keys.mayContain(key)
+    }
+
+    /// Decodes only the key of a record, which is much cheaper than decoding the value. Returns nil for a null key.
+    private func decodeKey(of record: ProducerRecord) throws(ConnectError) -> RowKey? {
+        guard record.key != nil else { return nil }
+        let key = try session.decodeKey(of: record)
+        return key.isNull ? nil : RowKey(key)
     }
 
     // MARK: Topics
@@ -225,11 +286,13 @@ final class SourceScan {
             }
         }
         try session.readTopics(ranges.starting(at: positions)) { records in
-            guard let topic = records.first.flatMap({ topics[$0.partition.topic.text] }) else {
+            guard let name = records.first?.partition.topic.text, let topic = topics[name] else {
                 return
             }
+            let index = indexes[name]
             for record in records {
                 try session.countRead()
+                if index?.hasMatched(key: record.key) == true { continue }
                 do { try add(record, of: topic) } catch let error as ConnectError {
                     try session.countAsSkipped(
                         "The record at offset \(record.offset.rawValue) of \(record.partition)",
@@ -241,9 +304,7 @@ final class SourceScan {
     }
 
     private func add(_ record: ConsumerRecord, of topic: ScannedTopic) throws {
-        let copy = ProducerRecord(
-            topic: record.partition.topic, partition: record.partition.partition, key: record.key,
-            value: record.value, headers: record.headers)
+        let copy = ProducerRecord(copying: record)
         guard try isCompared(copy) else { return }
         let decoded = try session.decode(copy)
         let owner = owner(of: decoded)
@@ -259,15 +320,27 @@ final class SourceScan {
         var origin = session.scanner.origin(
             of: record.partition, offset: record.offset.rawValue,
             timestamp: record.timestamp.rawValue,
-            isInWindow: record.offset >= windowStarts[record.partition] ?? .zero)
+            isInWindow: record.offset >= rangesBeforeWindow[record.partition]?.upperBound ?? .zero)
+        let isOwn = owner?.hasWriterID(decoded) == true
         for effect in effects {
             if owner == nil, layout.isKeyless { return declare(.foreignRecord, in: topic.group) }
-            if let key = effect.key, repairedKeys?.mayContain(key) == false { continue }
+            if let key = effect.key, repair?.keys.mayContain(key) == false { continue }
             // Only the origin of a write matters, because a deletion by any producer removes the consumer's row.
-            if case .write = effect { origin.mayBeForeign = owner == nil }
+            if case .write = effect, !isOwn {
+                origin.mayBeForeign = true
+                if layout.isKeyless { declare(.unknownWriter, in: topic.group) }
+            }
             try session.comparison.add(
                 effect, from: origin, to: topic.group,
-                payload: repairedKeys == nil ? [] : Correction(records: [copy]).payload)
+                payload: repair == nil ? [] : Correction(records: [copy]).payload)
         }
+    }
+}
+
+extension ProducerRecord {
+    fileprivate init(copying record: ConsumerRecord) {
+        self.init(
+            topic: record.partition.topic, partition: record.partition.partition, key: record.key,
+            value: record.value, headers: record.headers)
     }
 }

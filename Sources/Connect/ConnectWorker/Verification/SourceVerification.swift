@@ -38,12 +38,12 @@ final class SourceVerification {
             try session.waitUntilStreamed(by: reader)
             try recordTopics(of: tables, in: checks)
         }
-        var (results, keys) = try compare(tables)
+        var (results, scope) = try compare(tables)
         var isRepairUnfinished = false
         if session.options.repairs, let task = session.task, results.contains(where: \.hasFindings)
         {
             record(results, ticket: .intermediate)
-            isRepairUnfinished = try repair(tables, keys: keys, results: &results, task: task)
+            isRepairUnfinished = try repair(tables, scope: scope, results: &results, task: task)
         }
         if let ticket { record(results, ticket: ticket, isRepairUnfinished: isRepairUnfinished) }
         for result in results { addWarnings(about: result) }
@@ -63,9 +63,10 @@ final class SourceVerification {
     /// Repairs the topics that have findings, and updates their results. Returns true if concurrent changes have
     /// prevented a decision or a correction.
     ///
-    /// - Parameter keys: The keys that differ or are undecided. An undecided key may turn out to differ.
+    /// - Parameter scope: The keys that differ or are undecided. An undecided key may turn out to differ.
     private func repair(
-        _ tables: [RoutedTable], keys: KeyFilter, results: inout [TableComparisonResult],
+        _ tables: [RoutedTable], scope: SourceScan.RepairScope,
+        results: inout [TableComparisonResult],
         task: VerifiedTask
     ) throws -> Bool {
         let permitted = Set(results.filter(announceRepair).flatMap(\.topics))
@@ -73,7 +74,7 @@ final class SourceVerification {
             let topics = permitted.intersection(results.filter(\.hasFindings).flatMap(\.topics))
             guard !topics.isEmpty else { return false }
             let outcome = try TopicRepair(session, reader: reader, router: router, task: task)
-                .run(tables.filter { topics.contains($0.topic) }, keys: keys)
+                .run(tables.filter { topics.contains($0.topic) }, scope: scope)
             for later in outcome.results {
                 guard !later.isAbandoned,
                     let index = results.firstIndex(where: { $0.topics == later.topics })
@@ -123,21 +124,23 @@ final class SourceVerification {
     }
 
     /// Compares tables with their topics. Returns the results, and the keys that differ or are undecided.
-    private func compare(_ tables: [RoutedTable]) throws -> ([TableComparisonResult], KeyFilter) {
+    private func compare(_ tables: [RoutedTable]) throws -> (
+        [TableComparisonResult], SourceScan.RepairScope
+    ) {
         let scan = SourceScan(session, reader: reader, router: router)
         try scan.readTables(tables)
         try reader.markLogPosition()
+        var scope = SourceScan.RepairScope(indexes: scan.indexes)
         if session.task == nil {
             // A connector that is not running cannot catch up with the database. That matters only if some rows differ.
             try scan.readNewRecords()
             let results = try session.compareTablesWithTopics()
-            guard results.contains(where: \.hasFindings) else { return (results, KeyFilter()) }
+            guard results.contains(where: \.hasFindings) else { return (results, scope) }
         }
         try session.waitUntilMarkIsReached(by: reader)
         try scan.readNewRecords()
-        var keys = KeyFilter()
-        let results = try session.compareTablesWithTopics(onFinding: { keys.insert($0) })
-        return (results, keys)
+        let results = try session.compareTablesWithTopics(onFinding: { scope.keys.insert($0) })
+        return (results, scope)
     }
 
     private func record(

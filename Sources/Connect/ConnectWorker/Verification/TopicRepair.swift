@@ -31,11 +31,11 @@ struct TopicRepair {
     }
 
     /// Repairs the topics of `tables`, and returns when Kafka has the records.
-    func run(_ tables: [RoutedTable], keys: KeyFilter) throws -> Outcome {
+    func run(_ tables: [RoutedTable], scope: SourceScan.RepairScope) throws -> Outcome {
         let topics = Set(tables.map { Identifier($0.topic) })
         try session.waitForTask("waiting for another repair") { task.beginRepair(of: topics) }
         defer { task.endRepair() }
-        let scan = SourceScan(session, reader: reader, router: router, repairing: keys)
+        let scan = SourceScan(session, reader: reader, router: router, repairing: scope)
         try scan.readTables(tables)
         // Write the scanned rows only after the task has delivered all changes that the scan has seen.
         try session.waitUntilStreamed(by: reader)

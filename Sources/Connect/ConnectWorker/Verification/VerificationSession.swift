@@ -1,3 +1,4 @@
+internal import Bytes
 internal import ClientRuntime
 internal import ConnectAPI
 internal import ConnectCore
@@ -27,8 +28,6 @@ struct VerifiedConnectorState: Sendable {
     let isStarted: Bool
     /// The connector's capture task, if the task is running on this worker.
     let task: VerifiedTask?
-    /// The worker's herder, which has the settings and the topics of the other connectors.
-    let herder: LoopBound<Herder>
     /// Returns the current error of the connector or of its first failed task, or nil if nothing has failed.
     let readFailure: @Sendable () throws -> String?
 }
@@ -130,23 +129,6 @@ final class VerificationSession {
     func announce(_ plan: RepairPlan) {
         services.log.info("repairPlanned", ["plan": plan.description])
         onRepairPlan(plan)
-    }
-
-    /// Returns the name of another connector that has the same `topic.prefix` and may have written to a topic.
-    func connectorWithSamePrefix(writingTo topic: String) throws(ConnectError) -> String? {
-        let (name, tracksTopics) = (
-            services.connectorName, services.worker.config[WorkerSetting.tracksTopics]
-        )
-        return try connector.herder.promise(of: [String].self) { herder, done in
-            let prefixes = herder.config.connectors.compactMapValues {
-                $0.settings["topic.prefix"] ?? $0.settings["database.server.name"]
-            }
-            done(
-                prefixes.keys.filter { other in
-                    other != name && prefixes[other] == prefixes[name]
-                        && (!tracksTopics || herder.statuses.topics[other]?.contains(topic) == true)
-                })
-        }.waitForResult("read the herder's state", within: .seconds(10), nil).min()
     }
 
     /// Waits until the connector has caught up. Throws if a task fails or the offsets stop advancing before that.
@@ -277,6 +259,10 @@ extension VerificationSession: EventPipeline {
         do { return try pipeline.encode(record) } catch { throw error.error }
     }
 
+    func encodeValue(of record: ConnectRecord) throws(ConnectError) -> SharedBytes? {
+        try encode(record).value
+    }
+
     /// Decodes a record as a consumer would decode it. The headers of the result have the encoded bytes.
     func decode(_ record: ProducerRecord) throws(ConnectError) -> ConnectRecord {
         let consumed = ConsumerRecord(
@@ -289,6 +275,12 @@ extension VerificationSession: EventPipeline {
             }
         } catch {
             throw error.error
+        }
+    }
+
+    func decodeKey(of record: ProducerRecord) throws(ConnectError) -> Value {
+        try pipeline.decodeKey(of: record) { [interruption = services.interruption] in
+            interruption.isRequested
         }
     }
 

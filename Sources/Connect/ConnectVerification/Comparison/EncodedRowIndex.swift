@@ -1,0 +1,124 @@
+package import Bytes
+
+/// An index of the latest record of each key in a topic, with which a check recognizes equal rows by their bytes.
+///
+/// Decoding a row and its record costs several times as much as capturing the row. A row *matches* if its encoded key
+/// and its encoded columns equal those of the key's latest record before the table scan. The check then needs to decode
+/// neither the row nor the key's records. The index proves only equality: `TableComparison` compares all other keys.
+package struct EncodedRowIndex {
+    package enum Verdict {
+        case matches
+        case needsComparison
+        /// An earlier row with the same key has matched. The comparison needs both rows to report the duplicate key.
+        case duplicatesMatchedRow
+    }
+
+    private enum State {
+        /// The key's latest record is a tombstone, and the table scan has not found the key.
+        case deleted
+        /// The key's latest record has a value, and the table scan has not found the key.
+        case written
+        case matched
+        case needsComparison
+    }
+
+    private struct Entry {
+        var rowHash: Int
+        let partition: Int32
+        var state: State
+    }
+
+    private let terminator: [UInt8]
+    private let keysMax: Int
+    /// The entries by the hash of the encoded key.
+    private var entries: [Int: Entry] = [:]
+    /// The hashes of the decoded keys, which reveal a key that has several encodings.
+    private var decodedKeys: Set<Int> = []
+    private var hasOmittedKeys = false
+    /// False if a record may affect a key whose bytes the record does not have. No row matches then.
+    package private(set) var isUsable = true
+
+    /// - Parameter terminator: The bytes whose last occurrence in an encoded value separates the row from the event's
+    ///   metadata. The array is empty if the values have no metadata.
+    /// - Parameter keysMax: The maximum number of keys. The rows of further keys do not match.
+    package init(terminator: [UInt8], keysMax: Int) {
+        (self.terminator, self.keysMax) = (terminator, keysMax)
+    }
+
+    package var keyCount: Int { entries.count }
+    package var matchedCount: Int { entries.values.count { $0.state == .matched } }
+
+    /// True if the comparison needs none of the indexed records, because each key has matched or is deleted.
+    package var hasMatchedAllKeys: Bool {
+        isUsable && !hasOmittedKeys
+            && entries.values.allSatisfy { $0.state == .matched || $0.state == .deleted }
+    }
+
+    /// Adds a record. The records of a partition must arrive in offset order, and before the first row.
+    ///
+    /// - Parameter decodeKey: Returns the record's decoded key, or nil if the record has no readable key.
+    package mutating func addRecord<Failure>(
+        key: SharedBytes?, value: SharedBytes?, partition: Int32,
+        decodeKey: () throws(Failure) -> RowKey?
+    ) throws(Failure) {
+        guard isUsable else { return }
+        // A record without a key may be a truncate event.
+        guard let hash = key?.hashValue else { return disable() }
+        var entry = Entry(
+            rowHash: value.map(rowHash) ?? 0, partition: partition,
+            state: value == nil ? .deleted : .written)
+        if let earlier = entries[hash] {
+            // Only timestamps order the records of different partitions, and the index has no timestamps.
+            if earlier.partition != partition || earlier.state == .needsComparison {
+                entry.state = .needsComparison
+            }
+        } else {
+            guard let decoded = try decodeKey()?.hashValue, !decodedKeys.contains(decoded) else {
+                return disable()
+            }
+            guard entries.count < keysMax else { return hasOmittedKeys = true }
+            decodedKeys.insert(decoded)
+        }
+        entries[hash] = entry
+    }
+
+    /// Compares the encoded record of a table row with the latest record of its key.
+    package mutating func addRow(key: SharedBytes?, value: SharedBytes?) -> Verdict {
+        guard let hash = key?.hashValue, let index = entries.index(forKey: hash) else {
+            return .needsComparison
+        }
+        let entry = entries.values[index]
+        let matches = entry.state == .written && entry.rowHash == value.map(rowHash)
+        entries.values[index].state = matches ? .matched : .needsComparison
+        return matches
+            ? .matches : entry.state == .matched ? .duplicatesMatchedRow : .needsComparison
+    }
+
+    package func hasMatched(key: SharedBytes?) -> Bool {
+        guard let key, !entries.isEmpty else { return false }
+        return entries[key.hashValue]?.state == .matched
+    }
+
+    private mutating func disable() { (isUsable, entries, decodedKeys) = (false, [:], []) }
+
+    private func rowHash(of value: SharedBytes) -> Int {
+        Self.row(in: value, before: terminator).hashValue
+    }
+
+    /// Returns the bytes that precede the last occurrence of `terminator`, or all bytes if there is no occurrence.
+    static func row(in value: SharedBytes, before terminator: [UInt8]) -> SharedBytes {
+        guard let first = terminator.first else { return value }
+        var start = value.count - terminator.count
+        while start >= 0 {
+            if value[start] == first {
+                var length = 1
+                while length < terminator.count, value[start + length] == terminator[length] {
+                    length += 1
+                }
+                if length == terminator.count { return value[0..<start] }
+            }
+            start -= 1
+        }
+        return value
+    }
+}

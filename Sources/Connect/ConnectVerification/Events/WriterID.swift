@@ -1,0 +1,54 @@
+internal import Bytes
+internal import ConnectAPI
+
+/// The identity of a capture connector, which distinguishes its records from the records of every other connector with
+/// the same `topic.prefix` (decision 0522).
+///
+/// Each event has the ID as the first half of the UUID in Debezium's header for the run ID. The connector's offset
+/// stores the ID, so that the ID does not change with the server or its address.
+package struct WriterID: Equatable, Sendable {
+    package static let headerName = "__debezium.context.runId"
+
+    /// The first three groups of a UUID.
+    let text: String
+
+    init(text: String) { self.text = text }
+
+    /// Derives the ID of a connector that has no stored ID.
+    ///
+    /// - Parameter parts: The texts that identify the connector, the database server and the database.
+    package init(derivedFrom parts: [String]) {
+        let hash = FNV1a(of: parts.joined(separator: "\0").utf8).value
+        text = Self.groups(of: hash, lengths: [8, 4, 4])
+    }
+
+    /// Returns the ID in an event's header, or nil if the event lacks the header.
+    init?(of event: ConnectRecord) {
+        guard
+            let runID = event.headers.last(where: { $0.key == Self.headerName })?.value.value.string
+        else { return nil }
+        text = runID.split(separator: "-").prefix(3).joined(separator: "-")
+    }
+
+    /// Returns a run ID, which has the form of a UUID.
+    package func runID(random: UInt64) -> String {
+        "\(text)-\(Self.groups(of: random, lengths: [4, 12]))"
+    }
+
+    /// Returns true if a header's value is a run ID of this connector. A header converter may have enclosed the run ID,
+    /// for example in quotation marks.
+    func isPart(of value: Value) -> Bool {
+        let bytes =
+            if case .bytes(let bytes) = value { bytes } else { Array((value.string ?? "").utf8) }
+        return bytes.indices.contains { bytes[$0...].starts(with: text.utf8) }
+    }
+
+    private static func groups(of number: UInt64, lengths: [Int]) -> String {
+        let hexadecimal = String(number, radix: 16)
+        var digits = (String(repeating: "0", count: 16 - hexadecimal.count) + hexadecimal)[...]
+        return lengths.map { length in
+            defer { digits = digits.dropFirst(length) }
+            return digits.prefix(length)
+        }.joined(separator: "-")
+    }
+}
