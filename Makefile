@@ -248,8 +248,10 @@ coverage: packages ## run the Swift tests in an instrumented build, and print th
 integration: $(if $(TESTS),executables) python java ## run the process tests of all tiers; TESTS=arguments selects tests with pytest's arguments
 	$(if $(TESTS),$(PYTEST) $(TESTS),@$(RUN_TESTS) --stage processes)
 
-capture-histories: executables python ## capture 300 generated histories of each database, and check the topics; SEEDS=a-b selects a range
-	MARTLET_HISTORIES=$(or $(SEEDS),1-300) $(PYTEST) --time-limit=14400 Tests/Integration/Connectors/test_capture_histories.py
+capture-histories: $(if $(BINARY),,executables) python ## capture 300 generated histories of each database, and check the topics; SEEDS=a-b DATABASES='PostgreSQL MySQL MariaDB' RESULTS=file BINARY=…
+	printf '%s\n' $(or $(DATABASES),PostgreSQL MySQL MariaDB) | \
+	  MARTLET_HISTORIES=$(or $(SEEDS),1-300) MARTLET_HISTORY_RESULTS=$(or $(RESULTS),/dev/null) xargs -P 3 -I DATABASE \
+	  $(PYTEST) --binary $(or $(BINARY),$(TESTED)) --time-limit=14400 Tests/Integration/Connectors/test_capture_histories.py::WithDATABASE
 
 quick-test: core-python ## run the commands of the README and of the quickstart on the quick profile
 	@$(RUN_TESTS) --stage quick

@@ -1,9 +1,10 @@
 """Plays generated database histories, and compares the tables with the copies of a consumer.
 
 The oracle is a plain SELECT, and a consumer that has applied every record, including the records that have expired
-since. The status may show a table as VERIFIED only if the consumer's copy equals the table, and as DIFFERS only if the
-copy does not. A repair must not make a copy worse. If the configuration allows a conclusive comparison, the status must
-have the exact number of differing rows, and a repair must make the copy equal to the table.
+since. The status may show a table as VERIFIED only if the consumer's copy equals the table and the consumer has missed
+no event, and as DIFFERS only if the copy is wrong. The history must justify each warning. A repair must not make a copy
+worse. If the configuration allows a conclusive comparison, the status must have the exact number of differing rows, and
+a repair must make the copy equal to the table.
 
 MARTLET_HISTORIES=1-300 selects the seeds. The histories of a batch share a connector, its settings and its faults, so a
 seed is reproduced by playing its whole batch. If MARTLET_HISTORY_RESULTS names a file, the test appends a line with the
@@ -34,6 +35,7 @@ from support.schemas.serde_scenarios import REGISTRY_URL, start_registry
 
 FIRST, LAST = map(int, os.environ.get("MARTLET_HISTORIES", "1-10").split("-"))
 BATCH_SIZE, ROUNDS = 5, 8
+POLL_SECONDS = 0.7
 RESULTS = pathlib.Path(os.environ.get("MARTLET_HISTORY_RESULTS", os.devnull))
 # The rows that a connector of another database writes to a shared topic.
 SHARD_ROWS = {(str(key),): {"id": str(key), "version": "1", "note": "shard"} for key in range(1000, 1005)}
@@ -87,7 +89,9 @@ class Histories:
     def play(self, batch, seeds):
         self.name, self.random = f"batch{batch}", random.Random(f"{type(self).__name__} {batch}")
         self.has_replayed_events = self.has_lost_transactions = self.is_acknowledged = False
-        self.expired_tables, self.outbox_events = set(), 0
+        self.shard_has_same_prefix = batch % 4 < 2
+        self.expired_tables, self.rolled_back_tables, self.outbox_events = set(), set(), 0
+        self.decoded = collections.defaultdict(list)
         repairs_itself = batch % 2 == 1
         self.choose_settings()
         connection = self.prepare(seeds)
@@ -111,6 +115,8 @@ class Histories:
             if number == snapshot_round:
                 self.request_incremental_snapshot()
             schedule.get(number, self.write)()
+        # The status can list this table only after the task has seen the effects of all earlier steps.
+        self.sql(self.histories[0].script(self.histories[0].add_empty_table()))
         differing = self.wait_until_status_is_correct(allows_differences=not repairs_itself)
         if not repairs_itself:
             self.random.choice([self.repair_during_writes, self.repair_without_writes])()
@@ -192,6 +198,7 @@ class Histories:
         config = self.config | self.pipeline.config(after=[reroute]) | self.identity_settings(name)
         config = {key: value for key, value in config.items() if not re.search("predicate|negate|signal", key)}
         config |= {"table.include.list": f"{self.histories[0].schema}.shard", "snapshot.mode": "initial"}
+        config |= {"topic.prefix": self.name} if self.shard_has_same_prefix else {}
         self.worker.create(name, config | {"verification.mode": "off"})
         try:
             self.worker.wait(name, lambda: len(self.reader.read(topic)) == len(SHARD_ROWS), "the rows of the shard")
@@ -310,6 +317,7 @@ class Histories:
         shutil.rmtree(self.server.data)
         os.rename(saved, self.server.data)
         self.histories, self.has_lost_transactions = histories, True
+        self.rolled_back_tables = set(self.table_definitions())
         self.promote()
 
     def wait_until_status_is_correct(self, allows_differences=False):
@@ -317,6 +325,7 @@ class Histories:
         mismatches = {}
 
         def compare():
+            time.sleep(POLL_SECONDS)
             mismatches["status"] = shown = self.tables()
             if not shown or any(each["state"] == "CHECKING" for each in shown.values()):
                 return None
@@ -325,15 +334,14 @@ class Histories:
             for table, rows in self.differences().items():
                 status = shown.get(table, {"state": None})
                 # The status has a limited number of warnings.
-                has_warning = f"table {table} " in warnings or "The status omits" in warnings
+                has_warning = bool(re.search(f"table {table} (differs|may be)", warnings))
+                has_warning = None if not has_warning and "The status omits" in warnings else has_warning
                 is_correct = self.is_status_correct(table, status, rows, has_warning)
                 if not is_correct or (status["state"] == "DIFFERS" and not allows_differences):
-                    mismatches[table] = (status, rows)
+                    mismatches[table] = (status, has_warning, rows)
             # The topic of an outbox is not a copy of its table.
             if self.has_outbox and shown.get(self.outbox, {}).get("state") != "UNVERIFIED":
                 mismatches[self.outbox] = shown.get(self.outbox)
-            if mismatches:
-                time.sleep(1)
             return not mismatches and [{table for table, each in shown.items() if each["state"] == "DIFFERS"}]
 
         try:
@@ -342,25 +350,43 @@ class Histories:
             raise AssertionError(f"{self.description}\n{mismatches}\n{self.status()}\n{error}") from None
 
     def is_status_correct(self, table, status, rows, has_warning):
-        """`rows` has the row in the table and the row in the consumer's copy for each key in which they differ."""
+        """`rows` has the row in the table and the row in the consumer's copy for each key in which they differ.
+        `has_warning` is None if the status may have omitted the table's warning."""
         wrong = [
             (in_table, in_copy)
             for in_table, in_copy in rows.values()
             if (in_copy or self.reads_existing_rows) and (in_table or not self.pipeline.discards_deletes)
         ]
-        has_missed_events = self.has_lost_transactions and not self.is_acknowledged
+        has_missed, may_have_missed, is_altered = self.incidents(table)
+        warns, is_silent = has_warning is not False, has_warning is not True
         if status["state"] == "VERIFIED":
-            return not rows and not has_missed_events
+            return not rows and not has_missed and is_silent
         if status["state"] == "DIFFERS":
             count = status["differing_rows"]
-            return has_warning and (count == len(wrong) if self.is_conclusive(table) else 0 < count <= len(wrong))
+            return warns and (count == len(wrong) if self.is_conclusive(table) else 0 < count <= len(wrong))
         if status["state"] != "UNVERIFIED":
             return False
-        if self.is_conclusive(table):
-            return not rows and has_warning and "may have missed" in status["detail"] and not self.is_acknowledged
-        # Events that are delivered twice add copies of the rows of a table without a key, and cause no warning.
-        may_be_silent = self.is_acknowledged or (table.endswith(".notes") and self.has_replayed_events)
-        return has_warning or may_be_silent or not (wrong or has_missed_events)
+        reports_loss = "may have missed" in status["detail"]
+        if reports_loss or self.is_conclusive(table):
+            return reports_loss and may_have_missed and warns and not rows
+        # Events that are delivered twice add copies of the rows of a table without a key, with or without a warning.
+        has_extra_copies = table.endswith(".notes") and self.has_replayed_events
+        if self.is_acknowledged:
+            return is_silent
+        if has_missed or (wrong and not has_extra_copies):
+            return warns
+        return is_silent or may_have_missed or is_altered or has_extra_copies
+
+    def incidents(self, table):
+        """Returns whether the consumer has missed an event of a table, whether the connector has reason to assume a
+        missed event, and whether DDL has changed the table. Missed events do not count after `clear-warnings`."""
+        history, name = self.table_definitions()[table][0], table.split(".")[1]
+        has_missed = name in history.missed or table in self.rolled_back_tables
+        # Lost transactions and a statement that is logged as text can concern any table.
+        affects_all = self.has_lost_transactions or any(each.has_logged_statement for each in self.histories)
+        may_have_missed = has_missed or affects_all or name in history.unprovable
+        is_open = not self.is_acknowledged
+        return has_missed and is_open, may_have_missed and is_open, name in history.altered
 
     def is_conclusive(self, table):
         """Returns whether the connector's settings and the topic allow a comparison that finds every difference."""
@@ -415,11 +441,12 @@ class Histories:
 
     def decoded_records(self, topic):
         """Returns the key, the value and the offset of each record that the consumer has ever read from a topic."""
-        decode = self.converter.decode
-        return [
+        decode, decoded = self.converter.decode, self.decoded[topic]
+        decoded += [
             (record.key() and decode(record.key()), record.value() and decode(record.value()), record.offset())
-            for record in self.reader.read(topic)
+            for record in self.reader.read(topic)[len(decoded) :]
         ]
+        return decoded
 
     def replay_without_key(self, topic, columns):
         """Returns the number of copies of each row that the topic of a table without a key describes."""

@@ -21,11 +21,19 @@ class History:
 
     `columns` has the captured tables that have a key, and `keys` has their key columns. Half of the histories also
     write to the table `notes`, which has no key and contains identical rows.
+
+    The generator records what it has done to each table, so that the oracle knows which warnings are justified:
+
+    - `missed` has the tables with an insert, an update or a delete that had no event.
+    - `unprovable` has the tables for which the log cannot show that no such change was made, as after a rename.
+    - `altered` has the tables that DDL has changed or has created.
     """
 
     def __init__(self, seed):
         self.seed, self.schema, self.random = seed, f"h{seed}", random.Random(seed)
         self.is_harmless = seed % 3 == 0
+        self.missed, self.unprovable, self.altered = set(), set(), set()
+        self.has_logged_statement = False
         self.counter, self.writes_notes = 0, self.random.random() < 0.5
         text_type = self.random.choice(self.TEXT_TYPES)
         self.key_definition, key, self.item_keys = self.random.choice(
@@ -102,12 +110,12 @@ class History:
     def some_rows(self):
         return f"version % 3 = {self.random.randrange(3)}"
 
-    def upsert(self, table, name=None):
+    def upsert(self, table, name=None, parent=None):
         version, note = self.next_number(), self.random.choice(["NULL", "''", "'é😀'", "'note'"])
         row = dict(zip(self.keys[table], self.random_key(table), strict=True)) | {"version": version, "note": note}
         statements = []
         if table == "children":
-            row["parent"] = parent = self.random.randrange(6)
+            row["parent"] = parent = self.random.randrange(6) if parent is None else parent
             statements = [
                 f"INSERT INTO grandparents VALUES ({parent % 3}) {self.on_conflict(['id'])} id = {parent % 3}",
                 f"INSERT INTO parents VALUES ({parent}, {parent % 3}) {self.on_conflict(['id'])} up = {parent % 3}",
@@ -141,8 +149,10 @@ class History:
             update = f"UPDATE notes SET version = version + 1000 WHERE {self.some_rows()}"
             delete = f"DELETE FROM notes WHERE {self.some_rows()} AND note IS NULL"
             return self.insert_notes() + self.random.choice([[], [update], [delete]])
+        self.altered.add("notes")
         if self.random.random() < 0.3:
             return ["TRUNCATE notes"]
+        self.missed.add("notes")
         copies = [f"INSERT INTO copy SELECT * FROM notes WHERE {self.some_rows()}" for _ in range(3)]
         swap = [*self.rename(("notes", "old"), ("copy", "notes")), *self.publish("notes"), "DROP TABLE old"]
         return [*self.create_keyless_table("copy"), *copies, *self.insert_notes("copy"), *swap]
@@ -151,16 +161,21 @@ class History:
         return [f"CREATE TABLE {name} ({COMMON})"]
 
     def write_to(self, name):
-        """Changes the rows of a table that has the definition of `items`."""
-        operations = self.random.choices([self.upsert, self.update, self.delete], k=3)
+        """Changes rows without events, in a table that has the definition of `items` and later has that name."""
+        self.missed.add("items")
+        operations = [self.upsert, *self.random.choices([self.upsert, self.update, self.delete], k=2)]
         return [statement for operation in operations for statement in operation("items", name)]
+
+    def alter(self, table, *statements):
+        self.altered.add(table)
+        return list(statements)
 
     def added_columns(self):
         return [column for column in self.columns["items"] if column.startswith("c")]
 
     def add_column(self, default=""):
         self.columns["items"].append(column := f"c{self.next_number()}")
-        return [f"ALTER TABLE items ADD {column} int {default}"]
+        return self.alter("items", f"ALTER TABLE items ADD {column} int {default}")
 
     def fill_column(self):
         return self.add_column("DEFAULT 7")
@@ -169,20 +184,21 @@ class History:
         if not (columns := self.added_columns()):
             return []
         self.columns["items"].remove(columns[0])
-        return [f"ALTER TABLE items DROP {columns[0]}"]
+        return self.alter("items", f"ALTER TABLE items DROP {columns[0]}")
 
     def rename_column(self):
         if not (columns := self.added_columns()):
             return []
         self.columns["items"].remove(columns[0])
         self.columns["items"].append(name := f"c{self.next_number()}")
-        return [f"ALTER TABLE items RENAME COLUMN {columns[0]} TO {name}"]
+        return self.alter("items", f"ALTER TABLE items RENAME COLUMN {columns[0]} TO {name}")
 
     def add_index(self):
-        return [f"CREATE INDEX i{self.next_number()} ON items (version)"]
+        return self.alter("items", f"CREATE INDEX i{self.next_number()} ON items (version)")
 
     def swap_with_copy(self, change=lambda name: []):
         """Replaces `items` as a tool for online schema changes does."""
+        self.unprovable.add("items")
         copy = [self.CREATE_LIKE.format("copy", "items"), "INSERT INTO copy SELECT * FROM items", *change("copy")]
         return [*copy, *self.rename(("items", "old"), ("copy", "items")), *self.publish("items"), "DROP TABLE old"]
 
@@ -193,28 +209,41 @@ class History:
         return [*self.rename(("items", "away")), *self.write_to("away"), *self.rename(("away", "items"))]
 
     def truncate(self):
-        return [f"TRUNCATE {self.random.choice(sorted(self.columns))}"]
+        table = self.random.choice(sorted(self.columns))
+        return self.alter(table, f"TRUNCATE {table}")
 
     def recreate(self):
+        self.unprovable.add("items")
         statements = [self.CREATE_LIKE.format("copy", "items"), "DROP TABLE items"]
         return [*statements, *self.rename(("copy", "items")), *self.publish("items")]
 
+    def define_table(self):
+        self.altered.add(name := f"late{self.next_number()}")
+        self.keys[name], self.columns[name] = ["id"], ["id", "version", "note"]
+        return name
+
+    def add_empty_table(self):
+        name = self.define_table()
+        return ["BEGIN", f"CREATE TABLE {name} (id int PRIMARY KEY, {COMMON})", *self.publish(name), "COMMIT"]
+
     def add_table(self):
         """Fills a table, and then gives the table a captured name."""
-        name = f"late{self.next_number()}"
-        self.keys[name], self.columns[name] = ["id"], ["id", "version", "note"]
+        self.unprovable.add(name := self.define_table())
         rows = [statement for _ in range(4) for statement in self.upsert(name, "draft")]
         create = f"CREATE TABLE draft (id int PRIMARY KEY, {COMMON})"
         return [create, *rows, *self.rename(("draft", name)), *self.publish(name)]
 
     def cascade(self):
-        return [f"DELETE FROM {self.random.choice(['parents', 'grandparents'])} WHERE id = {self.random.randrange(3)}"]
+        """Writes a child row, and deletes its parent or its grandparent."""
+        parent = self.random.randrange(6)
+        table, key = self.random.choice([("parents", parent), ("grandparents", parent % 3)])
+        return [*self.upsert("children", parent=parent), f"DELETE FROM {table} WHERE id = {key}"]
 
     def exchange_partition(self):
         partition, (start, end) = self.random.choice(sorted(PARTITIONS.items()))
         rows = ", ".join(f"({key}, {self.next_number()}, 'new')" for key in self.random.sample(range(start, end), 4))
         create = f"CREATE TABLE staged (id int PRIMARY KEY, {COMMON})"
-        return [create, f"INSERT INTO staged VALUES {rows}", *self.replace_partition(partition)]
+        return self.alter("parts", create, f"INSERT INTO staged VALUES {rows}", *self.replace_partition(partition))
 
     def publish(self, table):
         return []
@@ -255,7 +284,7 @@ class PostgreSQLHistory(History):
         return [f"ALTER PUBLICATION dbz_publication ADD TABLE {table}"] if self.lists_tables else []
 
     def rebuild(self):
-        return ["ALTER TABLE items ALTER version TYPE int USING version + 0"]
+        return self.alter("items", "ALTER TABLE items ALTER version TYPE int USING version + 0")
 
     def replace_partition(self, name):
         bounds = "FOR VALUES FROM ({}) TO ({})".format(*PARTITIONS[name])
@@ -268,21 +297,25 @@ class PostgreSQLHistory(History):
         ]
 
     def empty_partition(self):
-        return [f"TRUNCATE {self.random.choice(sorted(PARTITIONS))}"]
+        return self.alter("parts", f"TRUNCATE {self.random.choice(sorted(PARTITIONS))}")
 
     def other_harmful_operations(self):
         return [self.write_unpublished, self.rewrite_values, self.write_in_another_schema]
 
     def write_unpublished(self):
         if not self.lists_tables:
-            return ["ALTER TABLE items SET UNLOGGED", *self.write_to("items"), "ALTER TABLE items SET LOGGED"]
+            # Afterwards, the catalog shows only that the table was rewritten, as it does after VACUUM FULL.
+            missed, writes = set(self.missed), self.write_to("items")
+            self.missed, self.unprovable = missed, self.unprovable | {"items"}
+            return ["ALTER TABLE items SET UNLOGGED", *writes, "ALTER TABLE items SET LOGGED"]
         return ["ALTER PUBLICATION dbz_publication DROP TABLE items", *self.write_to("items"), *self.publish("items")]
 
     def rewrite_values(self):
-        return ["ALTER TABLE items ALTER note TYPE varchar(40) USING 'rewritten'"]
+        return self.alter("items", "ALTER TABLE items ALTER note TYPE varchar(40) USING 'rewritten'")
 
     def write_in_another_schema(self):
         away = f"away{self.seed}"
+        self.unprovable |= {*self.columns, "notes"}
         writes = self.write_to(f"{away}.items")
         return [f"ALTER SCHEMA {self.schema} RENAME TO {away}", *writes, f"ALTER SCHEMA {away} RENAME TO {self.schema}"]
 
@@ -307,25 +340,33 @@ class BinlogHistory(History):
         return ["RENAME TABLE " + ", ".join(f"{old} TO {new}" for old, new in pairs)]
 
     def rebuild(self):
-        return ["ALTER TABLE items FORCE"]
+        return self.alter("items", "ALTER TABLE items FORCE")
 
     def replace_partition(self, name):
-        return [f"ALTER TABLE parts EXCHANGE PARTITION {name} WITH TABLE staged", "DROP TABLE staged"]
+        return self.alter(
+            "parts", f"ALTER TABLE parts EXCHANGE PARTITION {name} WITH TABLE staged", "DROP TABLE staged"
+        )
 
     def empty_partition(self):
-        return [f"ALTER TABLE parts TRUNCATE PARTITION {self.random.choice(sorted(PARTITIONS))}"]
+        return self.alter("parts", f"ALTER TABLE parts TRUNCATE PARTITION {self.random.choice(sorted(PARTITIONS))}")
 
     def other_harmful_operations(self):
         return [self.replace_column, self.write_through_trigger]
 
+    def cascade(self):
+        self.missed.add("children")
+        return super().cascade()
+
     def replace_column(self):
-        return ["ALTER TABLE items DROP note", "ALTER TABLE items ADD note varchar(40)"]
+        return self.alter("items", "ALTER TABLE items DROP note", "ALTER TABLE items ADD note varchar(40)")
 
     def write_through_trigger(self):
         """Changes `parts` through a statement that is logged as text, and whose target is not captured."""
+        self.missed.add("parts")
+        self.has_logged_statement = True
         return [
             "CREATE TABLE requests (id int PRIMARY KEY)",
-            f"CREATE TRIGGER applies AFTER INSERT ON requests FOR EACH ROW {self.update('parts')[0]}",
+            f"CREATE TRIGGER applies AFTER INSERT ON requests FOR EACH ROW {self.upsert('parts')[0]}",
             "SET binlog_format = STATEMENT",
             "INSERT INTO requests VALUES (1)",
             "SET binlog_format = ROW",
