@@ -58,7 +58,7 @@ struct RecoverQuorumCommand {
             host.output.line("This is a dry run. Nothing was changed.")
             return ExitCode.success
         }
-        if !arguments.has("yes") { try confirm() }
+        if !arguments.has("yes") { try host.confirm("recover the quorum") }
         try apply(snapshot, as: recovered.snapshotID, in: plan.directories)
         return ExitCode.success
     }
@@ -168,19 +168,6 @@ struct RecoverQuorumCommand {
             + "directory on its machine, and run `martlet storage recover-quorum -c CONTROLLER_FILE "
             + "--from DIRECTORY` there. Alternatively, add the controller role and a controller listener "
             + "to this node's configuration and run this command again."
-    }
-
-    private func confirm() throws(ToolFailure) {
-        guard StandardStreams.isInputTerminal else {
-            throw .failed("Nothing was changed. Add --yes to recover the quorum.")
-        }
-        host.output.text("Type yes to recover the quorum: ")
-        host.output.flush()
-        let answer: SharedBytes
-        do { answer = try StandardStreams.read(atMost: 64) } catch {
-            throw .failed("standard input: \(error.reason)")
-        }
-        guard answer.utf8 == "yes\n" else { throw .failed("Nothing was changed.") }
     }
 
     // MARK: Changes
