@@ -19,7 +19,7 @@ let sources: KeyValuePairs<String, [Target]> = [
     "Sources/System": [
         cModule("CCRC", settings: [.unsafeFlags(["-O3"])]),
         cModule("CCurl"), cModule("CKerberos"), cModule("CMicroHTTP"), cModule("CPlatform"),
-        cModule("CSQL"),
+        cModule("CSQL"), cModule("CYAML"),
         // libprotobuf is linked statically, because a C++ library cannot be loaded on first use (decision 0130).
         cModule("CProtobuf", links: ":libprotobuf.a"),
         cModule("CRE2", links: Context.environment["MARTLET_RE2_LIBRARY"] ?? "re2"),
@@ -97,6 +97,7 @@ let sources: KeyValuePairs<String, [Target]> = [
             "RemoteStorage", uses: "Cryptography", "LogStorage", "ObjectAccess", "RemoteLogMetadata"
         ),
         module("SQLClient", uses: "CSQL", "Platform"),
+        module("YAML", uses: "CYAML", for: .size),
         module(
             "IdentityProviders", uses: "CKerberos", "Cryptography", "HTTPClient", "TextFormats",
             for: .size),
@@ -285,6 +286,7 @@ let testsAndExamples: KeyValuePairs<String, [Target]> = [
             "RemoteStorageTests", uses: "SimulatedIO", "TestSupport",
             resources: [.embedInCode("Fixtures")]),
         tests("SQLClientTests"),
+        tests("YAMLTests"),
     ],
     "Tests/Server": [
         tests("BrokerTests", uses: "TestSupport"),

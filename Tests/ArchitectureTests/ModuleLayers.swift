@@ -190,6 +190,8 @@ enum ModuleLayers {
         "MartletStreams": ModuleSet(),
         "CProtobuf": ModuleSet(modules: ["SchemaFormats"]),
         "CSQL": ModuleSet(modules: ["SQLClient"]),
+        "CYAML": ModuleSet(modules: ["YAML"]),
+        "YAML": ModuleSet(layers: [.tools]),
         "CTLS": ModuleSet(modules: ["Networking"]),
 
         "Synchronization": ModuleSet(modules: [
@@ -238,7 +240,7 @@ enum ModuleLayers {
     static let unsafeModules: Set<String> = [
         "SchemaFormats/Protobuf",
         "Bytes", "Compression", "Patterns", "Cryptography", "Platform", "Networking", "HTTPClient",
-        "HTTPServer", "IdentityProviders", "SQLClient", "MartletStreams/RocksDB",
+        "HTTPServer", "IdentityProviders", "SQLClient", "MartletStreams/RocksDB", "YAML",
     ]
 
     /// The modules that may bypass `Sendable` checks. `LoopBound` in `Ports` relies on confinement to one event loop,
