@@ -31,7 +31,8 @@ public enum Tools {
             "Manage topics and configuration",
             [
                 TopicCommand.self, ConfigCommand.self, GetOffsetsCommand.self,
-                DeleteRecordsCommand.self, ClientMetricsCommand.self,
+                DeleteRecordsCommand.self, ClientMetricsCommand.self, ApplyCommand.self,
+                ExportCommand.self,
             ]
         ),
         (

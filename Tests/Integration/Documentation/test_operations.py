@@ -68,6 +68,12 @@ class Operations(RunbookPage):
         output = self.play("docs/operations/authentication.md")
         self.assertIn("User:ann", output["Clients"])
 
+    def test_commands_in_the_guide_to_declared_resources_work(self):
+        authorizer = "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+        self.up(BASE, "--override", authorizer, "--override", "super.users=User:ANONYMOUS")
+        output = self.play("docs/operations/declared-resources.md")
+        self.assertNotIn("example-secret", "".join(output.values()))
+
     def test_commands_in_the_reassignment_guide_work(self):
         self.nodes(4)
         output = self.play("docs/operations/reassign.md")

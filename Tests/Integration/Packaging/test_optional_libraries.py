@@ -17,6 +17,7 @@ OPTIONAL = [
     "libmicrohttpd.so.12",
     "libgssapi_krb5.so.2",
     "libedit.so.2",
+    "libyaml-0.so.2",
 ]
 
 
@@ -54,6 +55,7 @@ class WithoutOptionalLibraries(unittest.TestCase):
         self.assertRegex(cluster.nodes[1].tail(1_000), "WARN metricsListenerDisabled .*Install libmicrohttpd12")
         self.assertTrue(port_is_free(cluster.http_port(1)))
         self.assertIn("libcurl", tool("connect", "list", check=False).stderr)
+        self.assertIn("Install libyaml-0-2", tool("apply", "-f", "-", input="", check=False).stderr)
 
         directory = self.enterContext(tempfile.TemporaryDirectory())
         worker = StandaloneWorker(cluster, directory, cluster.port_base + 60, [*prefix, BINARY, "connect-standalone"])

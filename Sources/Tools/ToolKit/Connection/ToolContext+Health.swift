@@ -11,7 +11,7 @@ extension ToolContext {
     private static let diagnosticConnectTimeout = Duration.milliseconds(3_500)
 
     /// Returns a connected admin client, and starts the health monitor for its cluster.
-    func monitoredAdmin(
+    package func monitoredAdmin(
         _ configuration: ClientConfiguration, topics: WatchedTopics
     ) async throws(ToolFailure) -> Admin {
         let delayedStart = Task {

@@ -1,0 +1,139 @@
+package import ClientRuntime
+internal import Model
+internal import Platform
+internal import Ports
+package import ToolKit
+
+/// The topics and users of resource files, and the steps that apply them to a cluster: plan, validate, obtain consent,
+/// execute and verify. `martlet apply` and `martlet up --apply` use this type.
+package struct DeclaredResources: Sendable {
+    /// The exit code of a dry run whose plan has changes. An error has the exit code 1.
+    static let driftExitCode: Int32 = 2
+    /// How often the cluster is read after the changes, until it matches the files, and the pause between two attempts.
+    private static let verification = (attempts: 20, pause: Duration.milliseconds(250))
+
+    struct Options: Sendable {
+        enum Consent { case given, askOnTerminal, refused }
+
+        var planner = ResourcePlanner.Options()
+        var isDryRun = false
+        var consent = Consent.refused
+        var throttle: Int64 = 50 << 20
+        var reassignmentTimeout = Duration.seconds(3_600)
+    }
+
+    private let declarations: Declarations
+    private let host: ToolContext
+
+    /// Reads and checks the files, and prints their warnings.
+    package init(
+        paths: [String], cluster: String? = nil, secretsDirectory: String? = nil,
+        on host: ToolContext
+    ) throws(ToolFailure) {
+        let (declarations, diagnostics) = try ResourceFileLoader.load(
+            paths, cluster: cluster, secretsDirectory: secretsDirectory, on: host)
+        (self.declarations, self.host) = (declarations, host)
+        try check(diagnostics)
+        if isEmpty { host.output.error("warning: The files declare no KafkaTopic or KafkaUser.") }
+    }
+
+    var isEmpty: Bool { declarations.topics.isEmpty && declarations.users.isEmpty }
+
+    /// Applies the files without deleting anything, and prints the changes to standard error. Throws if a change needs
+    /// consent.
+    package func apply(to client: ClientConfiguration, runtime: ClientRuntime)
+        async throws(ToolFailure)
+    {
+        let admin = Admin(client, runtime: runtime)
+        do {
+            _ = try await apply(with: admin, Options()) { [output = host.output] in output.error($0)
+            }
+        } catch {
+            await admin.close()
+            throw error
+        }
+        await admin.close()
+    }
+
+    /// Applies the files, or only prints the plan, and returns the exit code.
+    func apply(
+        with admin: Admin, _ options: Options, report: @escaping @Sendable (String) -> Void
+    ) async throws(ToolFailure) -> Int32 {
+        let plan = try await makePlan(with: admin, options.planner)
+        try check(plan.diagnostics)
+        guard !plan.steps.isEmpty else {
+            report("Nothing to change.")
+            return ExitCode.success
+        }
+        try check(try await PlanValidator.validate(plan.changes, with: admin))
+        let riskCount =
+            plan.risks.isEmpty ? plan.steps.count { !$0.risks.isEmpty } : plan.steps.count
+        if options.isDryRun || riskCount > 0 {
+            let lines = plan.steps.flatMap {
+                [$0.change.summary] + $0.risks.map { "  needs consent: \($0)" }
+            }
+            report(
+                (lines + plan.risks.map { "The plan needs consent: \($0)" }).joined(separator: "\n")
+            )
+            report("Planned changes: \(plan.steps.count). Changes that need consent: \(riskCount).")
+        }
+        if options.isDryRun { return Self.driftExitCode }
+        if riskCount > 0 { try obtainConsent(options.consent) }
+        let reassignment = ThrottledReassignment(
+            admin: admin, rate: options.throttle, timeout: options.reassignmentTimeout,
+            report: report)
+        try await PlanExecutor(
+            admin: admin, entropy: LinuxEntropy(), reassignment: reassignment, report: report
+        ).execute(plan.changes)
+        if let cause = await verify(with: admin, options.planner) {
+            host.output.error(
+                "warning: The cluster accepted all changes, but they are unverified. \(cause)")
+        }
+        report("Applied changes: \(plan.steps.count).")
+        return ExitCode.success
+    }
+
+    private func makePlan(with admin: Admin, _ options: ResourcePlanner.Options)
+        async throws(ToolFailure) -> ResourcePlan
+    {
+        let cluster = try await ClusterObserver.observe(
+            declarations, prune: options.prune, with: admin)
+        return ResourcePlanner.plan(declarations, for: cluster, options: options)
+    }
+
+    /// Prints the warnings, and throws the errors.
+    private func check(_ diagnostics: FileDiagnostics) throws(ToolFailure) {
+        for line in diagnostics.warningLines { host.output.error(line) }
+        guard diagnostics.errorCount > 0 else { return }
+        throw .failed((diagnostics.errorLines + ["Nothing was changed."]).joined(separator: "\n"))
+    }
+
+    private func obtainConsent(_ consent: Options.Consent) throws(ToolFailure) {
+        switch consent {
+        case .given: break
+        case .askOnTerminal: try host.confirm("apply the plan")
+        case .refused:
+            throw .failed("Nothing was changed. To consent, run martlet apply with --yes.")
+        }
+    }
+
+    /// Waits until a new plan is empty, because brokers learn of a change after the controller has accepted it. Returns
+    /// nil on success, and otherwise the cause.
+    private func verify(with admin: Admin, _ options: ResourcePlanner.Options) async -> String? {
+        var options = options
+        options.resetsPasswords = false
+        var cause: String?
+        for _ in 0..<Self.verification.attempts {
+            do {
+                guard let step = try await makePlan(with: admin, options).steps.first else {
+                    return nil
+                }
+                cause = "A new plan still has this change: \(step.change.summary)"
+            } catch {
+                if case .failed(let message) = error { return message }
+            }
+            await admin.sleep(for: Self.verification.pause)
+        }
+        return cause
+    }
+}

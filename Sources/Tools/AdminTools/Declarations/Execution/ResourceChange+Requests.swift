@@ -1,0 +1,66 @@
+internal import ClientRuntime
+internal import Model
+
+extension DeclaredTopic {
+    var newTopic: NewTopic {
+        NewTopic(
+            name: name, partitionCount: partitions.map { Int32($0.value) },
+            replicationFactor: replicas.map { Int16($0.value) },
+            configs: configs.sorted { $0.key < $1.key }.map {
+                ConfigSetting($0.key, $0.value.value)
+            })
+    }
+}
+
+extension ResourceChange.Edit<String> {
+    var configChange: ConfigChange { new.map { .set(key, $0) } ?? .delete(key) }
+}
+
+extension ResourceChange {
+    /// The limit on the metadata records of one request. A Kafka controller accepts 10,000.
+    private static let batchRecordsMax = 1_000
+    /// The number of partitions that a batch assumes for a topic with the broker's default.
+    private static let assumedPartitions = 10
+
+    /// The size of the change in a batch, or nil if the change needs a request of its own.
+    private var batchRecords: Int? {
+        switch self {
+        case .createTopic(let topic):
+            1 + (topic.partitions?.value ?? Self.assumedPartitions) + topic.configs.count
+        case .createAcl, .deleteAcl: 1
+        // All topics share the throttle of the brokers, so they are reassigned together.
+        case .removeThrottle, .changeReplicationFactor: 0
+        case .alterConfigs, .addPartitions, .deleteTopic, .setPassword, .deleteCredentials,
+            .alterQuotas:
+            nil
+        }
+    }
+
+    /// Splits the changes of a plan into batches. The changes of a batch have the same kind and are executed together.
+    static func batches(of changes: [ResourceChange]) -> [[ResourceChange]] {
+        var (batches, records) = ([[ResourceChange]](), 0)
+        for change in changes {
+            if let size = change.batchRecords, batches.last?.last?.phase == change.phase,
+                records + size <= batchRecordsMax
+            {
+                batches[batches.count - 1].append(change)
+                records += size
+            } else {
+                batches.append([change])
+                records = change.batchRecords ?? 0
+            }
+        }
+        return batches
+    }
+
+    var createdTopic: DeclaredTopic? {
+        if case .createTopic(let topic) = self { topic } else { nil }
+    }
+
+    /// The ACL that the change creates or deletes.
+    var acl: AclBinding? {
+        if case .createAcl(let acl) = self { return acl }
+        if case .deleteAcl(let acl) = self { return acl }
+        return nil
+    }
+}

@@ -1,0 +1,134 @@
+internal import Balancing
+internal import ClientRuntime
+internal import Model
+internal import ToolKit
+
+/// The reassignment that changes replication factors under a throttle (KIP-73), and then removes the throttle.
+///
+/// The topics get their `ThrottleMark` before any broker gets a rate, and lose it after the rates are removed. A run
+/// that ends at any point therefore leaves no throttle that the next run cannot find.
+struct ThrottledReassignment {
+    private static let rateKeys = [
+        ReassignmentThrottler.leaderRate, ReassignmentThrottler.followerRate,
+    ]
+    private static let pollInterval = Duration.milliseconds(250)
+    /// The number of partitions in one request. A Kafka controller accepts 10,000.
+    private static let partitionsPerRequest = 1_000
+
+    let admin: Admin
+    /// The replication rate of each broker, in bytes per second.
+    let rate: Int64
+    let timeout: Duration
+    let report: @Sendable (String) -> Void
+
+    /// Executes changes of the kind `changeReplicationFactor`.
+    func run(_ changes: [ResourceChange]) async throws(ClientError) {
+        var targets: [(partition: TopicPartition, replicas: [BrokerID]?)] = []
+        var copies: [ReassignmentThrottler.Move] = []
+        for case .changeReplicationFactor(let topic, _, _, let moves) in changes {
+            targets += moves.map { (TopicPartition(topic.name, $0.key.partition), $0.to) }
+            copies += ReassignmentThrottler.copies(moves, of: topic.name)
+        }
+        let brokers = try await setThrottle(for: copies)
+        var rejection: ClientError?
+        for start in stride(from: 0, to: targets.count, by: Self.partitionsPerRequest)
+        where rejection == nil {
+            let part = Array(targets[start...].prefix(Self.partitionsPerRequest))
+            rejection = try await admin.alterReassignments(part).compactMap(\.failure).first
+        }
+        try await wait(for: Set(targets.map(\.partition.topic)))
+        try await removeThrottle(from: Set(copies.map(\.partition.topic)), Set(brokers))
+        if let rejection { throw rejection }
+    }
+
+    /// Executes changes of the kind `removeThrottle`. The rest of the reassignment runs at the rate of this run.
+    func resume(_ changes: [ResourceChange]) async throws(ClientError) {
+        var (topics, brokers) = (Set<Identifier>(), Set<BrokerID>())
+        for case .removeThrottle(let topic, let marked) in changes {
+            topics.insert(topic)
+            brokers.formUnion(marked)
+        }
+        try await alterRates(of: brokers) { .set($0, String(rate)) }
+        try await wait(for: topics)
+        try await removeThrottle(from: topics, brokers)
+    }
+
+    /// Throttles the moves, and returns the brokers whose rate was set. A broker that already has a rate keeps it.
+    private func setThrottle(for moves: [ReassignmentThrottler.Move]) async throws(ClientError)
+        -> [BrokerID]
+    {
+        let running = Set(try await admin.describeCluster().nodes.map(\.id))
+        var brokers: [BrokerID] = []
+        for broker in running.intersection(moves.flatMap { $0.sources + $0.targets }).sorted() {
+            let entries = try await admin.describeConfigs([Self.resource(broker)]).flatMap(
+                \.entries)
+            let sources = entries.filter { Self.rateKeys.contains($0.name) }.map(\.source)
+            if sources.contains(.dynamicBroker) || sources.contains(.dynamicDefaultBroker) {
+                report(
+                    "Broker \(broker.rawValue) keeps the replication throttle that it already has.")
+            } else {
+                brokers.append(broker)
+            }
+        }
+        let mark = ThrottleMark.entries(for: brokers)
+        for (topic, lists) in ReassignmentThrottler.replicas(moves) {
+            try await admin.alterConfigs(
+                of: ConfigResource(.topic, topic),
+                [
+                    .set(ReassignmentThrottler.leaders, "\(lists.leaders),\(mark)"),
+                    .set(ReassignmentThrottler.followers, lists.followers),
+                ])
+        }
+        try await alterRates(of: Set(brokers)) { .set($0, String(rate)) }
+        return brokers
+    }
+
+    /// Changes both rates of each broker. Skips a broker that was removed from the cluster.
+    private func alterRates(of brokers: Set<BrokerID>, _ change: (String) -> ConfigChange)
+        async throws(ClientError)
+    {
+        for broker in brokers.sorted() {
+            do {
+                try await admin.alterConfigs(of: Self.resource(broker), Self.rateKeys.map(change))
+            } catch {
+                guard case .rejected(.brokerIdNotRegistered, _) = error else { throw error }
+            }
+        }
+    }
+
+    private func wait(for topics: Set<Identifier>) async throws(ClientError) {
+        var waited = Duration.zero
+        while true {
+            let count = try await admin.listReassignments().count {
+                topics.contains($0.partition.topic)
+            }
+            guard count > 0 else { return }
+            guard waited < timeout else {
+                throw .timedOut(
+                    operation: "waiting for the reassignment", limit: timeout,
+                    cause: "\(count) partitions continue to move under the throttle")
+            }
+            if waited == .zero {
+                report(
+                    "Waiting for the reassignment of \(count) partitions. If this command is "
+                        + "interrupted, run it again to remove the throttle.")
+            }
+            await admin.sleep(for: Self.pollInterval)
+            waited += Self.pollInterval
+        }
+    }
+
+    private func removeThrottle(from topics: Set<Identifier>, _ brokers: Set<BrokerID>)
+        async throws(ClientError)
+    {
+        try await alterRates(of: brokers) { .delete($0) }
+        for topic in topics.sorted() {
+            try await admin.alterConfigs(
+                of: ConfigResource(.topic, topic), ThrottleMark.listKeys.map { .delete($0) })
+        }
+    }
+
+    private static func resource(_ broker: BrokerID) -> ConfigResource {
+        ConfigResource(.broker, Identifier(node: broker))
+    }
+}

@@ -1,0 +1,100 @@
+internal import Model
+internal import Platform
+internal import Ports
+internal import ToolKit
+internal import YAML
+
+/// The loader of resource files and of the passwords that they refer to.
+struct ResourceFileLoader {
+    private static let extensions = [".yaml", ".yml", ".json"]
+
+    private let fileSystem: LinuxFileSystem
+    private var reader: StrimziReader
+    /// The directories that were read. Symbolic links can lead to a directory more than once.
+    private var visited: Set<String> = []
+
+    /// Reads files and directories, and returns the declarations with their errors and warnings.
+    static func load(
+        _ paths: [String], cluster: String?, secretsDirectory: String?, on host: ToolContext
+    ) throws(ToolFailure) -> (Declarations, FileDiagnostics) {
+        var loader = ResourceFileLoader(
+            fileSystem: host.fileSystem, reader: StrimziReader(selecting: cluster))
+        if let secretsDirectory, !host.fileSystem.exists(secretsDirectory) {
+            throw .failed("The directory \(secretsDirectory) of --secrets-dir does not exist.")
+        }
+        for path in paths { try loader.read(path == "-" ? "/dev/stdin" : path, isNamed: true) }
+        var declarations = loader.reader.declarations
+        for index in declarations.users.indices {
+            guard let secret = declarations.users[index].login?.secret else { continue }
+            do {
+                declarations.users[index].login?.password = try loader.password(
+                    secret, in: secretsDirectory)
+            } catch {
+                loader.reader.diagnostics.error(error.message, at: error.location)
+            }
+        }
+        return (declarations, loader.reader.diagnostics)
+    }
+
+    /// Reads a file, or a directory with its subdirectories. Hidden entries, such as `.git`, are skipped.
+    ///
+    /// - Parameter isNamed: True if the command line names the path, which may then have any extension.
+    private mutating func read(_ path: String, isNamed: Bool) throws(ToolFailure) {
+        var (children, bytes) = ([String](), [UInt8]?.none)
+        do throws(FileError) {
+            if try fileSystem.status(of: .directory, at: path) != nil {
+                guard visited.insert(try fileSystem.identity(ofDirectory: path)).inserted else {
+                    return
+                }
+                children = try fileSystem.list(path).map(\.name).filter { !$0.hasPrefix(".") }
+            } else if isNamed || Self.extensions.contains(where: path.hasSuffix) {
+                let size = try fileSystem.status(of: .regularFile, at: path)?.size ?? 0
+                if size > YAMLParser.fileBytesMax {
+                    return reader.diagnostics.error(
+                        YAMLParser.fileTooLarge, at: FileLocation(path: path, line: 1))
+                }
+                bytes = try fileSystem.bytes(of: path)
+            }
+        } catch {
+            throw .failed("\(path): \(error.reason)")
+        }
+        for name in children {
+            try read(path + (path.hasSuffix("/") ? "" : "/") + name, isNamed: false)
+        }
+        guard let bytes else { return }
+        do { reader.read(try YAMLParser.documents(in: bytes), from: path) } catch {
+            switch error {
+            case .libraryUnavailable(let cause): throw .failed("YAML cannot be read: \(cause).")
+            case .invalid(let line, let message):
+                reader.diagnostics.error(message, at: FileLocation(path: path, line: line))
+            }
+        }
+    }
+
+    /// Returns a password from the environment, or else from the directory, or else from a `Secret` resource.
+    private func password(_ secret: Declared<SecretReference>, in directory: String?)
+        throws(FieldError) -> DeclaredPassword?
+    {
+        var bytes = HostProcess.environment[secret.value.variable].map { Array($0.utf8) }
+        let parts = [secret.value.name, secret.value.key]
+        // A name must not lead out of the directory.
+        if bytes == nil, let directory, parts.allSatisfy({ $0 != ".." && !$0.contains("/") }) {
+            let path = ([directory] + parts).joined(separator: "/")
+            do {
+                bytes = try fileSystem.bytes(of: path)
+                while bytes?.last == 0x0A || bytes?.last == 0x0D { bytes?.removeLast() }
+            } catch {
+                guard error.kind == .notFound else {
+                    throw FieldError(message: "\(path): \(error.reason)", location: secret.location)
+                }
+            }
+        }
+        if bytes == nil { bytes = try reader.secretValue(secret.value) }
+        guard let bytes else { return nil }
+        guard let text = String(validating: bytes, as: UTF8.self), !text.isEmpty else {
+            throw FieldError(
+                message: "The password is empty or is not UTF-8.", location: secret.location)
+        }
+        return DeclaredPassword(text: text)
+    }
+}

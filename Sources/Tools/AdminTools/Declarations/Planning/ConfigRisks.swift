@@ -1,0 +1,51 @@
+internal import Configuration
+
+/// The rules that decide whether a change of a topic's configs can discard records.
+enum ConfigRisks {
+    private static let retentionKeys = ["retention.ms", "retention.bytes"]
+    private static let compactionKeys = [
+        "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
+    ]
+    /// The switches that can discard records, each with the value that does so.
+    private static let switches = [
+        "remote.storage.enable": ("false", "discards the records in tiered storage"),
+        "remote.log.delete.on.disable": ("true", "can discard the records in tiered storage"),
+        "unclean.leader.election.enable": ("true", "lets an election discard committed records"),
+    ]
+
+    /// Returns the risks of the edits, whose old values are the effective values. The broker's default is not known
+    /// for a config that an edit removes, so such an edit has the risk of the worst default.
+    static func risks(of edits: [ResourceChange.Edit<String>], effective: [String: String])
+        -> [String]
+    {
+        let policyEdit = edits.first { $0.key == "cleanup.policy" }
+        let oldPolicy = SettingKind.entries(effective["cleanup.policy"] ?? "")
+        let policy = policyEdit.map { SettingKind.entries($0.new ?? "compact,delete") } ?? oldPolicy
+        return edits.compactMap { edit in
+            if edit.key == "cleanup.policy" {
+                if policy.allSatisfy(oldPolicy.contains) { return nil }
+                if edit.new == nil { return "the default cleanup.policy can discard records" }
+                return policy.contains("compact") && !oldPolicy.contains("compact")
+                    ? "compaction discards all records of a key but the latest"
+                    : "the delete policy discards the records that exceed the retention"
+            }
+            if retentionKeys.contains(edit.key) && policy.contains("delete")
+                || compactionKeys.contains(edit.key) && policy.contains("compact")
+            {
+                guard let new = edit.new else {
+                    return "the default \(edit.key) can discard records"
+                }
+                return limit(new) < limit(edit.old) ? "a lower \(edit.key) discards records" : nil
+            }
+            guard let (value, effect) = switches[edit.key], edit.old != value,
+                edit.new ?? value == value
+            else { return nil }
+            return "\(edit.key)=\(value) \(effect)"
+        }
+    }
+
+    /// Returns a limit as a number. A negative or unknown limit means that there is no limit.
+    private static func limit(_ text: String?) -> Int64 {
+        text.flatMap { Int64($0) }.flatMap { $0 < 0 ? nil : $0 } ?? .max
+    }
+}

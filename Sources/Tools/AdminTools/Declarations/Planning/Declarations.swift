@@ -1,0 +1,168 @@
+internal import Model
+
+/// A line of a resource file.
+struct FileLocation: Hashable, Sendable, CustomStringConvertible {
+    let path: String
+    let line: Int
+
+    var description: String { "\(path):\(line)" }
+}
+
+/// The errors and warnings about resource files and their plan. An error prevents every change.
+struct FileDiagnostics: Equatable, Sendable {
+    private struct Warning: Equatable, Sendable {
+        let location: FileLocation
+        let message: String
+        var count = 1
+    }
+
+    /// The number of errors that are printed. Further errors are only counted.
+    static let errorsMax = 50
+
+    private var errors: [String] = []
+    private(set) var errorCount = 0
+    private var warnings: [Warning] = []
+    private var warningIndexes: [String: Int] = [:]
+
+    mutating func error(_ message: String, at location: FileLocation?) {
+        errorCount += 1
+        guard errors.count < Self.errorsMax else { return }
+        errors.append("\(location.map { "\($0): " } ?? "")error: \(message)")
+    }
+
+    /// Adds a warning. Warnings with the same message are printed once, with the first location and their number.
+    mutating func warn(_ message: String, at location: FileLocation) {
+        if let index = warningIndexes[message] { return warnings[index].count += 1 }
+        warningIndexes[message] = warnings.count
+        warnings.append(Warning(location: location, message: message))
+    }
+
+    var warningLines: [String] {
+        warnings.map {
+            "\($0.location): warning: \($0.message)" + ($0.count > 1 ? " (\($0.count) times)" : "")
+        }
+    }
+
+    var errorLines: [String] {
+        errors + (errorCount > errors.count ? ["\(errorCount - errors.count) more errors."] : [])
+    }
+}
+
+/// A value of a resource file, with the line that declares it.
+struct Declared<Value: Equatable & Sendable>: Equatable, Sendable {
+    let value: Value
+    let location: FileLocation
+}
+
+/// A `KafkaTopic` resource. A missing count means the broker's default for a new topic, and no change otherwise.
+struct DeclaredTopic: Equatable, Sendable {
+    let name: Identifier
+    let location: FileLocation
+    var partitions: Declared<Int>?
+    var replicas: Declared<Int>?
+    var configs: [String: Declared<String>] = [:]
+
+    /// Returns the line of the config that a broker's error message names, or else the line of the resource.
+    func location(ofError message: String) -> FileLocation {
+        let named = configs.keys.filter { message.contains($0) }
+        return named.max { ($0.count, $0) < ($1.count, $1) }.flatMap { configs[$0]?.location }
+            ?? location
+    }
+}
+
+/// A password. Its description hides the text, so that no interpolation can print a password.
+struct DeclaredPassword: Equatable, Sendable, CustomStringConvertible {
+    let text: String
+
+    var description: String { "[hidden]" }
+}
+
+/// The key of a Kubernetes Secret that contains a password.
+struct SecretReference: Hashable, Sendable {
+    let name: String
+    let key: String
+
+    /// The environment variable that can provide the password.
+    var variable: String {
+        "MARTLET_SECRET_"
+            + String("\(name)_\(key)".uppercased().map { $0.isLetter || $0.isNumber ? $0 : "_" })
+    }
+}
+
+/// A `KafkaUser` resource.
+struct DeclaredUser: Equatable, Sendable {
+    /// The SCRAM-SHA-512 login of a user.
+    struct Login: Equatable, Sendable {
+        let secret: Declared<SecretReference>
+        /// False if the resource names no Secret. Strimzi generates the password of such a user.
+        let isPasswordRequired: Bool
+        var password: DeclaredPassword?
+    }
+
+    /// The principal's name, which starts with `CN=` for a user with a certificate.
+    let name: Identifier
+    let location: FileLocation
+    var login: Login?
+    var acls: [AclBinding] = []
+    /// The quotas by Kafka's names.
+    var quotas: [String: Double] = [:]
+
+    /// The ACLs whose host is a CIDR range (KIP-1276).
+    var cidrAcls: [AclBinding] { acls.filter { $0.host.text.contains("/") } }
+}
+
+/// All resources of the files.
+struct Declarations: Equatable, Sendable {
+    var topics: [DeclaredTopic] = []
+    var users: [DeclaredUser] = []
+    /// The resources that an annotation releases from management. They are neither changed nor pruned.
+    var unmanagedTopics: Set<Identifier> = []
+    var unmanagedUsers: Set<Identifier> = []
+    /// The values of the label `strimzi.io/cluster`, unless one value was selected.
+    var clusterLabels: Set<String> = []
+    /// The cluster IDs that the resources require.
+    var clusterIDs: [Declared<String>] = []
+}
+
+/// The names that Strimzi's resources use for Kafka's ACL fields and quotas.
+enum StrimziNames {
+    static let group = "kafka.strimzi.io"
+    static let clusterIDAnnotation = "martlet/cluster-id"
+    static let clusterLabel = "strimzi.io/cluster"
+    static let operations: [String: AclOperation] = [
+        "All": .all, "Read": .read, "Write": .write, "Create": .create, "Delete": .delete,
+        "Alter": .alter, "Describe": .describe, "ClusterAction": .clusterAction,
+        "DescribeConfigs": .describeConfigs, "AlterConfigs": .alterConfigs,
+        "IdempotentWrite": .idempotentWrite,
+    ]
+    static let resourceTypes: [String: AclResourceType] = [
+        "topic": .topic, "group": .group, "cluster": .cluster, "transactionalId": .transactionalID,
+    ]
+    static let patternTypes: [String: PatternType] = ["literal": .literal, "prefix": .prefixed]
+    static let permissions: [String: AclPermissionType] = ["allow": .allow, "deny": .deny]
+    static let quotas: KeyValuePairs<String, String> = [
+        "producerByteRate": "producer_byte_rate", "consumerByteRate": "consumer_byte_rate",
+        "requestPercentage": "request_percentage",
+        "controllerMutationRate": "controller_mutation_rate",
+    ]
+    /// The prefix of the principals that a `KafkaUser` can declare.
+    static let principalPrefix = "User:"
+
+    /// Returns Strimzi's name for `value`, or "unknown" if Strimzi has no name for it.
+    static func name<Value: Equatable>(of value: Value, in names: [String: Value]) -> String {
+        names.first { $0.value == value }?.key ?? "unknown"
+    }
+
+    /// Returns true if a `KafkaUser` can declare the ACL.
+    static func canDeclare(_ acl: AclBinding) -> Bool {
+        acl.principal.text.hasPrefix(principalPrefix) && acl.principal.text != principalPrefix
+            && resourceTypes.values.contains(acl.kind) && operations.values.contains(acl.operation)
+            && (acl.kind != .cluster
+                || acl.name == AclResourceType.clusterName && acl.pattern == .literal)
+    }
+
+    /// Returns a quota as text. A whole number has no fraction.
+    static func text(ofQuota value: Double) -> String {
+        Int64(exactly: value).map { String($0) } ?? String(value)
+    }
+}

@@ -1,0 +1,121 @@
+internal import Balancing
+internal import Model
+
+/// One change of a plan.
+enum ResourceChange: Equatable, Sendable {
+    /// A change of one config or quota. A nil value is a value that is not set.
+    struct Edit<Value: Equatable & Sendable>: Equatable, Sendable {
+        let key: String
+        let old: Value?
+        let new: Value?
+
+        func text(_ format: (Value) -> String) -> String {
+            "\(key) \(old.map(format) ?? "(not set)") -> \(new.map(format) ?? "(not set)")"
+        }
+    }
+
+    case createTopic(DeclaredTopic)
+    /// Waits for the reassignment of an interrupted run, and removes the throttle from the topic and these brokers.
+    case removeThrottle(Identifier, brokers: [BrokerID])
+    case changeReplicationFactor(DeclaredTopic, from: Int, to: Int, moves: [PartitionMove])
+    case alterConfigs(DeclaredTopic, [Edit<String>])
+    case addPartitions(DeclaredTopic, from: Int, to: Int)
+    case deleteTopic(Identifier, id: TopicID)
+    case setPassword(user: Identifier, DeclaredPassword)
+    case deleteCredentials(user: Identifier, [ScramMechanism])
+    case alterQuotas(user: Identifier, [Edit<Double>])
+    case createAcl(AclBinding)
+    case deleteAcl(AclBinding)
+
+    /// The position of the change in a plan.
+    ///
+    /// Replicas are added before `min.insync.replicas` rises, and are removed after it falls. New partitions take the
+    /// new replication factor. A new ACL exists before the ACL that it replaces is deleted. Users change last, because
+    /// a new password or ACL can lock out this client.
+    var phase: Int {
+        switch self {
+        case .createTopic: 0
+        case .removeThrottle: 1
+        case .changeReplicationFactor(_, let old, let new, _): new >= old ? 2 : 4
+        case .alterConfigs: 3
+        case .addPartitions: 5
+        case .deleteTopic: 6
+        case .alterQuotas: 7
+        case .setPassword: 8
+        case .deleteCredentials: 9
+        case .createAcl: 10
+        case .deleteAcl: 11
+        }
+    }
+
+    /// The line that describes the change in a plan.
+    var summary: String {
+        switch self {
+        case .createTopic(let topic):
+            let counts = [("partitions", topic.partitions), ("replicas", topic.replicas)]
+                .map { "\($0)=\($1.map { String($0.value) } ?? "default")" }
+            let configs = topic.configs.sorted { $0.key < $1.key }.map { "\($0)=\($1.value)" }
+            return "create topic \(topic.name): " + (counts + configs).joined(separator: ", ")
+        case .removeThrottle(let topic, _):
+            return "finish the reassignment of topic \(topic) and remove its throttle"
+        case .changeReplicationFactor(let topic, let old, let new, _):
+            return "change topic \(topic.name): replicas \(old) -> \(new)"
+        case .alterConfigs(let topic, let edits):
+            return "change topic \(topic.name): "
+                + edits.map { $0.text { $0 } }.joined(separator: ", ")
+        case .addPartitions(let topic, let old, let new):
+            return "change topic \(topic.name): partitions \(old) -> \(new)"
+        case .deleteTopic(let name, _): return "delete topic \(name)"
+        case .setPassword(let user, _): return "set the password of user \(user)"
+        case .deleteCredentials(let user, let mechanisms):
+            return "delete the credentials of user \(user): "
+                + mechanisms.map(\.name).joined(separator: ", ")
+        case .alterQuotas(let user, let edits):
+            return "change the quotas of user \(user): "
+                + edits.map { $0.text(StrimziNames.text) }.joined(separator: ", ")
+        case .createAcl(let acl): return "create ACL: \(Self.text(of: acl))"
+        case .deleteAcl(let acl): return "delete ACL: \(Self.text(of: acl))"
+        }
+    }
+
+    static func text(of acl: AclBinding) -> String {
+        typealias Names = StrimziNames
+        return "\(Names.name(of: acl.permission, in: Names.permissions)) \(acl.principal) "
+            + "\(Names.name(of: acl.operation, in: Names.operations)) on "
+            + Names.name(of: acl.kind, in: Names.resourceTypes)
+            + (acl.pattern == .prefixed ? " prefix" : "") + " \(acl.name)"
+            + (acl.host == AclBinding.wildcard ? "" : " from \(acl.host)")
+    }
+}
+
+/// The changes that make a cluster match its resource files, in the order of their execution.
+struct ResourcePlan: Sendable {
+    struct Step: Equatable, Sendable {
+        let change: ResourceChange
+        /// The ways in which the change can discard records, move keys or lock out a user. Each needs consent.
+        var risks: [String] = []
+    }
+
+    var steps: [Step] = []
+    /// The reasons why the plan as a whole needs consent.
+    var risks: [String] = []
+    var diagnostics = FileDiagnostics()
+
+    var changes: [ResourceChange] { steps.map(\.change) }
+}
+
+/// The things that a plan may delete because the files do not declare them.
+struct PruneScope: Equatable, Sendable {
+    /// The prefixes of the topics and users to delete. The empty prefix matches every name.
+    var topicPrefixes: [Identifier] = []
+    var userPrefixes: [Identifier] = []
+    /// True to delete the undeclared configs, ACLs, quotas and passwords of declared topics and users.
+    var includesSettings = false
+
+    /// Topics that start with an underscore belong to the brokers or to services such as the schema registry.
+    func contains(topic: Identifier) -> Bool {
+        !topic.hasPrefix("_") && topicPrefixes.contains { topic.hasPrefix($0) }
+    }
+
+    func contains(user: Identifier) -> Bool { userPrefixes.contains { user.hasPrefix($0) } }
+}
