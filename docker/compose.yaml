@@ -63,6 +63,18 @@ services:
       KAFKA_NODE_ID: "3"
       KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka-3:9092,PLAINTEXT_HOST://127.0.0.1:9094
 
+  # `docker compose run --rm apply` applies the KafkaTopic and KafkaUser files of ./resources, or of $MARTLET_RESOURCES.
+  apply:
+    image: ${MARTLET_IMAGE:-martlet}
+    pull_policy: never
+    profiles: [apply]
+    entrypoint: [martlet, apply, --bootstrap-server, "kafka-1:9092,kafka-2:9092,kafka-3:9092", -f, /resources]
+    volumes: ["${MARTLET_RESOURCES:-../resources}:/resources:ro"]
+    depends_on:
+      kafka-1: {condition: service_healthy}
+      kafka-2: {condition: service_healthy}
+      kafka-3: {condition: service_healthy}
+
   # `docker compose --profile monitoring up -d` adds Prometheus at localhost:9090 and Grafana at localhost:3000.
   prometheus:
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.5.0}
