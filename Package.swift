@@ -206,10 +206,9 @@ let sources: KeyValuePairs<String, [Target]> = [
         module("ClientTools", uses: "RegistryClient", "TieredBucket"),
         module("StorageTools", uses: "QuorumRecovery", "RegistryServer", "ToolKit", for: .size),
         module("BackupTools", uses: "BackupRuntime", "StorageTools", "TieredBucket", for: .size),
-        module("NodeTools", uses: "BackupTools", "Balancing", for: .size),
+        module("NodeTools", uses: "AdminTools", "BackupTools", for: .size),
         module(
-            "Tools", uses: "AdminTools", "ClientTools", "MartletConnect", "NodeTools", "WebConsole",
-            for: .size),
+            "Tools", uses: "ClientTools", "MartletConnect", "NodeTools", "WebConsole", for: .size),
     ],
     "Sources/Executables": [
         executable(

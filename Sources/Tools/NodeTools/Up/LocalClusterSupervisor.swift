@@ -1,3 +1,4 @@
+internal import AdminTools
 internal import ClientRuntime
 internal import Diagnostics
 internal import Model
@@ -35,6 +36,9 @@ struct LocalClusterSupervisor {
     private static let probeInterval = Duration.milliseconds(200)
     /// The exit code of a process that received SIGKILL.
     private static let killedCode: Int32 = 137
+
+    /// The resources that are applied to the first site before the start is announced.
+    var resources: DeclaredResources?
 
     private let plan: LocalClusterLayout
     private let access: LocalClusterAccess
@@ -308,6 +312,13 @@ struct LocalClusterSupervisor {
         let elapsed = SystemClock.monotonic() - launched
         if changes.allSatisfy({ $0.serving.count >= plan.nodeCount && $0.controller != nil }) {
             hasStarted = true
+            do {
+                let client = ClientConfiguration(bootstrapServers: plan.sites[0].servers)
+                try await resources?.apply(to: client, runtime: runtime)
+            } catch {
+                report(error)
+                if plan.isFixture { return stop() }
+            }
             guard !plan.isFixture else { return announceFixture() }
             var mirrorLines: [String] = []
             do {

@@ -1,3 +1,4 @@
+internal import AdminTools
 internal import BackupTools
 internal import ClientRuntime
 internal import Model
@@ -38,6 +39,9 @@ package enum UpCommand: Tool {
             "Require clients to log in with PLAIN or SCRAM, as the user app with a generated password."
         ),
         Flag("tls", "Require clients to use TLS, with a generated certificate authority."),
+        Flag(
+            "apply", .values("path"),
+            "Apply these KafkaTopic and KafkaUser files when the cluster has started."),
         Flag("tiered", "Enable tiered storage, with the directory remote-storage in --dir."),
         Flag("kill", .value("node"), "Kill a node of the cluster that runs in --dir (SIGKILL)."),
         Flag("start", .value("node"), "Restart a stopped node of the cluster that runs in --dir."),
@@ -71,6 +75,7 @@ package enum UpCommand: Tool {
         for (index, request) in requests.enumerated() {
             for other in requests[..<index] { try arguments.checkMutuallyExclusive(other, request) }
         }
+        for request in requests { try arguments.checkMutuallyExclusive("apply", request) }
         if arguments.has("fixture") {
             for other in ["dir", "base-port"] + requests {
                 try arguments.checkMutuallyExclusive("fixture", other)
@@ -166,6 +171,9 @@ package enum UpCommand: Tool {
         do { program = try HostProcess.executablePath() } catch {
             throw .failed("The executable is missing: \(error.reason)")
         }
+        let resources =
+            arguments.has("apply")
+            ? try DeclaredResources(paths: arguments.values("apply"), on: host) : nil
         if let url = arguments.value("restore") {
             try await plan.restore(from: url, arguments, host, entropy: runtime.entropy)
         }
@@ -176,6 +184,7 @@ package enum UpCommand: Tool {
         var supervisor = LocalClusterSupervisor(
             plan: plan, access: access, program: program, overrides: overrides, host: host,
             runtime: runtime, parent: parent)
+        supervisor.resources = resources
         return await supervisor.run()
     }
 
