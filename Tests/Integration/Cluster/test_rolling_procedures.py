@@ -79,7 +79,9 @@ class RollingProcedures(BackupTestCase):
             node.start()
             node.wait_ready(LIMIT)
             self.admin("safe-to-stop", "--wait", str(LIMIT))
-            self.admin("leader-election", "--election-type", "preferred", "--topic", "t", "--partition", f"{number - 1}")
+            self.admin(
+                "leader-election", "--election-type", "preferred", "--topic", "t", "--partition", f"{number - 1}"
+            )
             self.check_progress()
 
     def finish(self):

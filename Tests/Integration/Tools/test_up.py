@@ -564,6 +564,13 @@ def test_shared_node_keeps_the_topics_of_earlier_tests(kafka_session_broker, top
     assert kafka_session_broker.leader_of("first", timeout=0) == 1
 
 
+def test_declared_user_sees_only_the_topic_that_its_acl_allows():
+    with martlet.Cluster(nodes=1, sasl=True, apply="resources.yaml") as cluster:
+        cluster.create_topic("hidden")
+        login = {"sasl.mechanism": "SCRAM-SHA-512", "sasl.username": "billing", "sasl.password": "secret"}
+        assert list(Producer({**cluster.client_settings, **login}).list_topics(timeout=30).topics) == ["orders"]
+
+
 def test_failure(kafka_cluster):
     assert False
 
@@ -576,6 +583,30 @@ def test_crash(kafka_broker):
 
 def test_killed_process_group(kafka_cluster):
     os.killpg(0, signal.SIGKILL)
+"""
+
+
+RESOURCES = """
+apiVersion: kafka.strimzi.io/v1beta2
+kind: KafkaTopic
+metadata: {name: orders}
+spec: {partitions: 1, replicas: 1}
+---
+apiVersion: v1
+kind: Secret
+metadata: {name: billing}
+stringData: {password: secret}
+---
+apiVersion: kafka.strimzi.io/v1beta2
+kind: KafkaUser
+metadata: {name: billing}
+spec:
+  authentication:
+    type: scram-sha-512
+    password: {valueFrom: {secretKeyRef: {name: billing, key: password}}}
+  authorization:
+    type: simple
+    acls: [{resource: {type: topic, name: orders}, operations: [Write]}]
 """
 
 
@@ -613,6 +644,10 @@ class PytestPlugin(FixtureTestCase):
 
     def test_kafka_options_enable_sasl_or_tls_for_a_cluster(self):
         self.assertRegex(self.application_tests("test_secured_")[1], r"= 2 passed, \d+ deselected in")
+
+    def test_a_cluster_starts_with_the_topics_users_and_acls_of_resource_files(self):
+        self.write("resources.yaml", RESOURCES)
+        self.assertRegex(self.application_tests("test_declared_")[1], r"= 1 passed, \d+ deselected in")
 
     def test_kafka_session_broker_lasts_for_the_whole_test_run(self):
         self.assertRegex(self.application_tests("test_shared_")[1], r"= 2 passed, \d+ deselected in")

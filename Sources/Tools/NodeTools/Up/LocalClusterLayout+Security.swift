@@ -78,6 +78,9 @@ extension LocalClusterLayout {
             "\(prefix).\($0.lowercased()).sasl.jaas.config=\(modules).scram.ScramLoginModule required;\n"
         }
         return """
+            authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+            # ANONYMOUS is the principal of the nodes on the controller listener, which has no login.
+            super.users=User:\(Self.user);User:ANONYMOUS
             sasl.enabled.mechanisms=PLAIN,\(Self.scramMechanisms.joined(separator: ","))
             sasl.mechanism.inter.broker.protocol=PLAIN
             \(prefix).plain.sasl.jaas.config=\(modules).plain.PlainLoginModule required \

@@ -313,8 +313,7 @@ struct LocalClusterSupervisor {
         if changes.allSatisfy({ $0.serving.count >= plan.nodeCount && $0.controller != nil }) {
             hasStarted = true
             do {
-                let client = ClientConfiguration(bootstrapServers: plan.sites[0].servers)
-                try await resources?.apply(to: client, runtime: runtime)
+                try await resources?.apply(to: access.client(of: plan.sites[0]), runtime: runtime)
             } catch {
                 report(error)
                 if plan.isFixture { return stop() }

@@ -5,6 +5,7 @@ from __future__ import annotations
 import collections
 import dataclasses
 import json
+import os
 import selectors
 import shutil
 import socket
@@ -46,8 +47,9 @@ class Cluster:
     """A cluster of `nodes` nodes on free ports and in a temporary directory. The node IDs start at 1.
 
     `settings` overrides broker settings on every node. `sasl` and `tls` make the cluster require a login and
-    encryption, with the generated credentials in `security`. The constructor returns when the cluster is ready. The
-    cluster ends with `stop`, at the end of a `with` block, or when this process exits.
+    encryption, with the generated credentials in `security`. `apply` is a file or a directory with KafkaTopic and
+    KafkaUser resources. The constructor returns when the cluster is ready and has these resources. The cluster
+    ends with `stop`, at the end of a `with` block, or when this process exits.
     """
 
     #: The clusters that this process has started and not stopped yet.
@@ -61,7 +63,13 @@ class Cluster:
     security: Security | None
 
     def __init__(
-        self, nodes: int = 3, settings: dict[str, str] | None = None, *, sasl: bool = False, tls: bool = False
+        self,
+        nodes: int = 3,
+        settings: dict[str, str] | None = None,
+        *,
+        sasl: bool = False,
+        tls: bool = False,
+        apply: str | os.PathLike | None = None,
     ) -> None:
         self._binary = binary.path()
         self._errors = tempfile.TemporaryFile("a+", errors="replace")
@@ -69,6 +77,8 @@ class Cluster:
         self._unavailable: set[int] = set()
         options = [f"--override={name}={value}" for name, value in (settings or {}).items()]
         options += ["--sasl"] * sasl + ["--tls"] * tls
+        if apply is not None:
+            options.append(f"--apply={os.fspath(apply)}")
         # In a session of its own, `martlet up` outlives a signal to the test's process group and deletes its directory.
         self._process = subprocess.Popen(
             [self._binary, "up", "--fixture", "--nodes", str(nodes), *options],
