@@ -17,12 +17,20 @@ final class ConsoleAPI: Sendable {
     /// The time for which a browser keeps its device token. See `LoginThrottle`.
     private static let deviceCookieSeconds = 90 * 86_400
 
-    private enum CookieKind: String { case session, device }
+    private enum CookieKind: String { case session, device, ticket }
+
+    /// The requests that need no session.
+    private enum LoginStep: String {
+        case submitCredentials = "POST api/login"
+        case beginOpenID = "POST api/oidc/begin"
+        case completeOpenID = "POST api/oidc/complete"
+    }
 
     private let settings: ConsoleSettings
     private let auditLog: AuditLog
     private let thread: ClientThread
     private let sessions: SessionStore
+    private let openID: OpenIDClient?
     private let access: CachedValue<ClusterAccess>
     /// The HTTP client for Connect workers. The client can use one thread per request, so a slow connector validation
     /// does not delay other users.
@@ -44,7 +52,8 @@ final class ConsoleAPI: Sendable {
                 base.transport, localAddresses: settings.node?.localAddresses ?? [:]),
             entropy: base.entropy, identityProvider: base.identityProvider)
         sessions = SessionStore(settings, runtime: runtime, log: log)
-        access = CachedValue(maxAge: .seconds(1)) { await settings.cluster() }
+        openID = settings.openID.map { OpenIDClient($0, tls: settings.serviceTLS) }
+        access = CachedValue(maxAge: .seconds(1)) { await settings.access() }
     }
 
     func response(to request: HTTPRequest) async throws -> HTTPResponse {
@@ -61,12 +70,15 @@ final class ConsoleAPI: Sendable {
         let endpoint = "\(request.method) \(request.segments.joined(separator: "/"))"
         if endpoint == "GET api/session" { return sessionResponse(session, access) }
         if let cause = access.unavailableReason { throw APIError(.unavailable, cause) }
-        guard session != nil || endpoint == "POST api/login" else {
+        let loginStep = LoginStep(rawValue: endpoint)
+        guard session != nil || loginStep != nil else {
             throw APIError(.loginRequired, "Log in with your credentials for the cluster.")
         }
         if request.method == "POST" { try checkCSRFToken(of: request, session) }
-        guard let session, endpoint != "POST api/login" else {
-            return try await logIn(request, access, replacing: sessionID)
+        if loginStep == .beginOpenID { return try await beginOpenIDLogin(request, access) }
+        guard let session, loginStep == nil else {
+            return try await logIn(
+                request, access, usesOpenID: loginStep == .completeOpenID, replacing: sessionID)
         }
         guard endpoint != "POST api/logout" else {
             if let sessionID { await sessions.endSession(sessionID) }
@@ -167,7 +179,11 @@ final class ConsoleAPI: Sendable {
         var notice: String?
         if let cause = access.unavailableReason {
             notice = cause
-        } else if requiresLogin, session == nil, settings.tls == nil, !settings.isBoundToLoopback {
+        } else if session == nil, openID != nil, access.subjectClaim == nil {
+            notice = ConsoleSettings.openIDNeedsOAuthBearer
+        } else if requiresLogin, session == nil, settings.tls == nil, !settings.isBoundToLoopback,
+            settings.openID?.redirectURL.hasPrefix("https://") != true
+        {
             notice =
                 "This console does not use TLS. Unless a proxy adds TLS, your credentials are sent unencrypted."
         }
@@ -175,7 +191,7 @@ final class ConsoleAPI: Sendable {
             "version": settings.version,
             "node": settings.node.map { object(["id": $0.id, "roles": $0.roles]) },
             "loginRequired": requiresLogin, "mechanisms": access.loginMethods.map(\.name),
-            "user": session?.user,
+            "oidc": openID != nil && access.subjectClaim != nil, "user": session?.user,
             "csrfToken": session?.csrfToken ?? sessions.anonymousToken,
             "readOnly": readOnlyReason != nil,
             "readOnlyReason": readOnlyReason, "notice": notice,
@@ -196,8 +212,52 @@ final class ConsoleAPI: Sendable {
         }
     }
 
+    /// Returns the provider's client, and the claim in its access tokens that contains the user's name.
+    private func offeredOpenID(_ access: ClusterAccess) throws(APIError) -> (
+        client: OpenIDClient, subjectClaim: String
+    ) {
+        guard let openID, let claim = access.subjectClaim else {
+            throw APIError(.notConfigured, "This console does not offer single sign-on.")
+        }
+        return (openID, claim)
+    }
+
+    private func beginOpenIDLogin(_ request: HTTPRequest, _ access: ClusterAccess) async throws
+        -> HTTPResponse
+    {
+        let (url, ticket) = try await loggingRefusal(of: request) {
+            try await offeredOpenID(access).client.begin()
+        }
+        var response = HTTPResponse(json: ["url": url])
+        let cookie = "\(ticket); Max-Age=\(OpenIDAttempts.lifetime.inMilliseconds / 1000)"
+        response.headers.append(cookieHeader(setting: .ticket, to: cookie, for: request))
+        return response
+    }
+
+    /// Exchanges the provider's authorization code for the user's tokens.
+    private func completeOpenIDLogin(_ request: HTTPRequest, _ access: ClusterAccess) async throws
+        -> LoginRequest
+    {
+        try await loggingRefusal(of: request) {
+            let (client, claim) = try offeredOpenID(access)
+            let tokens = try await client.complete(
+                try Parameters(request), ticket: cookieValue(of: .ticket, in: request))
+            return LoginRequest(OpenIDGrant(tokens, from: client, subjectClaim: claim))
+        }
+    }
+
+    private func loggingRefusal<Output>(of request: HTTPRequest, _ step: () async throws -> Output)
+        async throws -> Output
+    {
+        do { return try await step() } catch {
+            auditLog.loginRefused(of: nil, in: request, cause: APIError(error).message)
+            throw error
+        }
+    }
+
     private func logIn(
-        _ request: HTTPRequest, _ access: ClusterAccess, replacing previous: String?
+        _ request: HTTPRequest, _ access: ClusterAccess, usesOpenID: Bool,
+        replacing previous: String?
     ) async throws -> HTTPResponse {
         guard case .login(let client, let methods) = access else {
             throw APIError(
@@ -207,7 +267,10 @@ final class ConsoleAPI: Sendable {
         guard request.body.count <= LoginRequest.bodyBytesMax else {
             throw APIError(.invalidRequest, "The login request is larger than 64 KiB.")
         }
-        let login = try LoginRequest(try Parameters(request), offered: methods)
+        let login =
+            usesOpenID
+            ? try await completeOpenIDLogin(request, access)
+            : try LoginRequest(try Parameters(request), offered: methods)
         let attempt = LoginThrottle.Attempt(
             user: login.passwordUser, address: request.peer,
             deviceToken: cookieValue(of: .device, in: request))

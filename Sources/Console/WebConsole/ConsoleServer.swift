@@ -38,8 +38,9 @@ public final class ConsoleServer: Sendable {
     public init(_ settings: ConsoleSettings, log: Log, otherPaths: HTTPHandler? = nil) {
         (self.settings, self.log, self.otherPaths) = (settings, log, otherPaths)
         policy = OriginPolicy(
-            for: .browsers, boundHost: settings.boundHost, allowedHosts: settings.allowedHosts,
-            settingName: "console.allowed.hosts (--allowed-host for martlet console)")
+            for: .browsers, boundHost: settings.boundHost,
+            allowedHosts: settings.allowedHosts + [settings.openID?.publicHost ?? ""],
+            settingName: "console.allowed.hosts")
     }
 
     /// Starts the HTTP server unless it is running.

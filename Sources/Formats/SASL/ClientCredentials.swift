@@ -64,15 +64,31 @@ public enum ClientCredentials: Hashable, Sendable {
 public enum BearerToken: Hashable, Sendable {
     /// A token issued by an identity provider.
     case issued(String)
+    /// An issued token that its owner replaces before it expires. Each authentication uses the current token.
+    case renewable(BearerTokenSource)
     /// An unsigned token that the client creates itself, for development only (KIP-255).
     case unsigned(UnsignedToken)
 
     func text(at now: Timestamp) -> String {
         switch self {
         case .issued(let text): text
+        case .renewable(let source): source.current()
         case .unsigned(let token): token.text(at: now)
         }
     }
+}
+
+/// A function that returns the current OAUTHBEARER token without blocking. Sources are compared by identity.
+public final class BearerTokenSource: Hashable, Sendable {
+    public let current: @Sendable () -> String
+
+    public init(current: @escaping @Sendable () -> String) { self.current = current }
+
+    public static func == (first: BearerTokenSource, second: BearerTokenSource) -> Bool {
+        first === second
+    }
+
+    public func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(self)) }
 }
 
 /// An unsigned JWT, configured by Kafka's `unsecuredLogin…` options.

@@ -1,7 +1,7 @@
 internal import Bytes
 internal import Cryptography
 public import Model
-internal import TextFormats
+package import TextFormats
 
 /// The validation rules for OAUTHBEARER tokens.
 public struct JWTValidationRules: Hashable, Sendable {
@@ -24,15 +24,16 @@ public struct JWTValidationRules: Hashable, Sendable {
 }
 
 /// A JSON Web Token (JWT, RFC 7519) in the compact serialization of RFC 7515.
-struct JWT {
+package struct JWT {
     let algorithm: String
     let keyID: Identifier?
-    let claims: JSONValue
+    /// The claims, which are unverified until `identity(by:_:at:)` has succeeded.
+    package let claims: JSONValue
     let signed: SharedBytes
     let signature: SharedBytes
 
     /// Parses a token. Returns nil if the text is not a JWT.
-    init?(_ text: Substring) {
+    package init?(_ text: Substring) {
         let parts = text.split(separator: ".", omittingEmptySubsequences: false)
         guard parts.count == 3, let header = Self.json(parts[0]), let claims = Self.json(parts[1]),
             let algorithm = header["alg"]?.string, let signature = SharedBytes(base64URL: parts[2])
@@ -54,7 +55,7 @@ struct JWT {
     }
 
     /// Validates the token's signature and claims, and returns the identity of its subject.
-    func identity(
+    package func identity(
         by rules: JWTValidationRules, _ keys: JWKS, at now: Timestamp
     ) throws(ServerAuthenticationError) -> AuthenticatedIdentity {
         try checkSignature(rules, keys)
@@ -125,7 +126,7 @@ struct JWT {
     }
 
     /// Reads a time claim, given in seconds since 1970 with an optional fraction.
-    private func time(_ claim: String) -> Timestamp? {
+    package func time(_ claim: String) -> Timestamp? {
         // Bound the value so that later arithmetic cannot overflow.
         guard let seconds = claims[claim]?.number?.double, abs(seconds) < 1e14 else { return nil }
         return Timestamp(Int64(seconds * 1000))

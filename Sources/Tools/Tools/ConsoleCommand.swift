@@ -78,15 +78,25 @@ enum ConsoleCommand: Tool {
         }
         do {
             (settings.tls, settings.serviceTLS) = try ConsoleSettings.stores { properties[$0] }
+            settings.openID = try OpenIDSettings { properties[$0] }
         } catch {
             throw .failed(error.description)
         }
+        // The console's messages name the settings of a node, so these settings also work in the client properties.
+        func values(_ flag: String, or setting: String) -> [String] {
+            let listed = (properties[setting] ?? "").split { $0 == "," || $0 == " " }
+            return arguments.has(flag) ? arguments.values(flag) : listed.map(String.init)
+        }
         settings.allowsWrites =
-            arguments.has("read-only") ? false : arguments.has("allow-writes") ? true : nil
-        settings.allowedHosts = arguments.values("allowed-host")
-        settings.connectURLs = arguments.values("connect-url")
-        settings.backupURL = arguments.value("backup-url")
-        settings.schemaRegistryURL = arguments.value("schema-registry-url")
+            arguments.has("read-only")
+            ? false
+            : arguments.has("allow-writes")
+                ? true : properties["console.allow.writes"].flatMap(Bool.init)
+        settings.allowedHosts = values("allowed-host", or: "console.allowed.hosts")
+        settings.connectURLs = values("connect-url", or: "console.connect.urls")
+        settings.backupURL = values("backup-url", or: "console.backup.url").last
+        settings.schemaRegistryURL =
+            values("schema-registry-url", or: "console.schema.registry.url").last
         (settings.assetDirectory, settings.version) = (
             arguments.value("assets"), ProductVersion.martlet
         )

@@ -175,7 +175,7 @@ class ReadOnly(BrowserTestCase):
         self.open(cluster, "topics", "t", tab="records")
         browser.row("records", {"Value": "x"})
         browser.shows("configured to be read-only", ".read-only")
-        self.assertEqual([name for name in ("Produce", "Add partitions", "Delete") if browser.find(name)], [])
+        self.assertEqual([name for name in ("Produce", "Add partitions", "Empty", "Delete") if browser.find(name)], [])
         browser.go("groups", "g")
         browser.click("Reset offsets")
         browser.click("Preview")

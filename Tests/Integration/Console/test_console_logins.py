@@ -82,7 +82,7 @@ class ClientCertificates(unittest.TestCase):
 
         restart(http_listener=f"0.0.0.0:{self.port}")
         visitor = ConsoleClient(self.port)
-        self.assertRegex(visitor.session()["notice"], f"console.ssl.keystore.location.*{self.cluster.bootstrap}")
+        self.assertRegex(visitor.session()["notice"], "console.ssl.keystore.location.*standalone console")
         self.assertEqual(code(visitor.try_post("login", **pem(self.certificates, "admin"))), "unavailable")
         own = "--bootstrap-server", self.cluster.bootstrap, "--command-config", self.certificates.properties("admin")
         self.assertIn("loopback", run("console", *own, "--listener", "0.0.0.0:0", check=False).stderr)

@@ -9,8 +9,6 @@ internal import Telemetry
 /// The Kafka clients and caches for one set of credentials. Login sessions with equal credentials share an identity.
 final class ClientIdentity: Sendable {
     let view: ClusterView
-    /// The user's password or access token as the value of an HTTP `Authorization` header, or nil if there is none.
-    let authorization: String?
     let registry: RegistryConnection?
     /// The cached observations for the health model, which the overview and the topic pages poll.
     let health: CachedValue<ClusterProbe.Outcome>
@@ -29,16 +27,11 @@ final class ClientIdentity: Sendable {
             client, runtime: runtime, recordLimits: settings.recordLimits,
             lastModified: lastModified)
         self.view = view
-        let authorization: String? =
-            switch client.credentials {
-            case .plain(let user, let password), .scram(_, let user, let password, isToken: false):
-                "Basic " + SharedBytes(utf8: "\(user):\(password)").base64
-            case .token(.issued(let token)): "Bearer \(token)"
-            case .scram(_, _, _, isToken: true), .token(.unsigned), .external, nil: nil
-            }
-        self.authorization = authorization
         registry = settings.schemaRegistryURL.map {
-            RegistryConnection(url: $0, authorization: authorization, tls: settings.serviceTLS)
+            RegistryConnection(url: $0, tls: settings.serviceTLS) {
+                [credentials = client.credentials] in
+                credentials?.httpAuthorization
+            }
         }
         // The inspection lists all partitions, so its result is reused for longer on a large cluster.
         health = CachedValue(
@@ -49,6 +42,9 @@ final class ClientIdentity: Sendable {
             await Self.inspectCluster(view, readsTimestamps: true)
         }
     }
+
+    /// The current value of the `Authorization` header for requests on behalf of the user.
+    var authorization: String? { view.configuration.credentials?.httpAuthorization }
 
     private static func inspectCluster(_ view: ClusterView, readsTimestamps: Bool) async
         -> ClusterProbe.Outcome
@@ -62,5 +58,18 @@ final class ClientIdentity: Sendable {
                 readsTimestamps: readsTimestamps)
         await probe.close()
         return outcome
+    }
+}
+
+extension ClientCredentials {
+    /// The password or access token as the value of an HTTP `Authorization` header, or nil if there is none.
+    fileprivate var httpAuthorization: String? {
+        switch self {
+        case .plain(let user, let password), .scram(_, let user, let password, isToken: false):
+            "Basic " + SharedBytes(utf8: "\(user):\(password)").base64
+        case .token(.issued(let token)): "Bearer \(token)"
+        case .token(.renewable(let source)): "Bearer \(source.current())"
+        case .scram(_, _, _, isToken: true), .token(.unsigned), .external: nil
+        }
     }
 }

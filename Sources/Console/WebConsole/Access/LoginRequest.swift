@@ -5,7 +5,7 @@ internal import Ports
 internal import SASL
 internal import TextFormats
 
-/// The contents of the login form.
+/// The contents of the login form, or the result of a login with OpenID Connect.
 struct LoginRequest: Sendable {
     static let bodyBytesMax = 64 << 10
     private static let userBytesMax = 256
@@ -20,11 +20,18 @@ struct LoginRequest: Sendable {
     private let name: String
     /// The password, the token, or the private key and its certificates in PEM format.
     private let secret: String
+    /// The tokens of a login with OpenID Connect, or nil for other logins.
+    private(set) var grant: OpenIDGrant?
 
     /// The user name if this is a password login, or nil for a login with a token or a private key.
     var passwordUser: Identifier? {
         guard case .password? = methods.first else { return nil }
         return Identifier(name)
+    }
+
+    init(_ grant: OpenIDGrant) {
+        (methods, name, secret) = ([.accessToken(subjectClaim: grant.subjectClaim)], "", "")
+        self.grant = grant
     }
 
     init(_ parameters: Parameters, offered: [LoginMethod]) throws(APIError) {
@@ -81,7 +88,8 @@ struct LoginRequest: Sendable {
                 client.credentials = .scram(scram, user: name, password: secret, isToken: false)
             case .password: client.credentials = .plain(user: name, password: secret)
             case .accessToken(let claim):
-                (user, client.credentials) = (tokenSubject(in: claim), .token(.issued(secret)))
+                user = Self.subject(of: grant?.tokens.accessToken ?? secret, in: claim)
+                client.credentials = .token(grant.map { .renewable($0.source) } ?? .issued(secret))
             case .delegationToken(let scram):
                 guard let owner = await node?.principal(.delegationToken(id: Identifier(name)))
                 else {
@@ -127,14 +135,8 @@ struct LoginRequest: Sendable {
     }
 
     /// Returns the user name from the given claim of the JWT. The name in the login form is unverified and is ignored.
-    private func tokenSubject(in claim: String) -> Identifier {
-        let payload = secret.split(separator: ".").dropFirst().first.flatMap {
-            SharedBytes(base64URL: $0)?.utf8
-        }
-        let subject: String?
-        do { subject = try JSONValue(parsing: payload ?? "")[claim]?.string } catch {
-            subject = nil
-        }
+    static func subject(of token: String, in claim: String) -> Identifier {
+        let subject = JWT(token[...])?.claims[claim]?.string
         return Identifier(
             subject.map { String($0.prefix(Self.userBytesMax)) } ?? "(token without a subject)")
     }
@@ -143,4 +145,11 @@ struct LoginRequest: Sendable {
 extension APIError {
     static let credentialsRejected = APIError(
         .loginFailed, "The cluster did not accept these credentials.")
+    static let accessTokenRejected = APIError(
+        .loginFailed,
+        "The identity provider accepted the login, but the brokers rejected its access token. The broker's log "
+            + "has the cause. A common cause is a token without the audience that the brokers expect."
+    )
+    static let tooManyLogins = APIError(
+        .rateLimited, "Too many logins are in progress.", retryAfter: .seconds(1))
 }

@@ -41,6 +41,8 @@ actor SessionStore {
         let login: LoginRequest
         let expiry: Instant
         var lastUse: Instant
+        /// The task that refreshes the tokens of a login with OpenID Connect.
+        let refresher: Task<Void, Never>?
     }
 
     /// The CSRF token of requests without a session.
@@ -78,10 +80,7 @@ actor SessionStore {
     func logIn(
         _ login: LoginRequest, to base: ClientConfiguration, attempt: LoginThrottle.Attempt
     ) async throws -> NewSession {
-        guard loginCount < Self.concurrentLoginsMax else {
-            throw APIError(
-                .rateLimited, "Too many logins are in progress.", retryAfter: .seconds(1))
-        }
+        guard loginCount < Self.concurrentLoginsMax else { throw APIError.tooManyLogins }
         let counters = throttle.counters(for: attempt)
         if let wait = throttle.begin(counters, now: SystemClock.monotonic()) {
             throw APIError(rejection: .tooManyFailedLogins(retryAfter: wait))
@@ -101,10 +100,11 @@ actor SessionStore {
             throttle.withdraw(counters)
             return startSession(user, client, login)
         }
-        throw APIError.credentialsRejected
+        throw login.grant == nil ? APIError.credentialsRejected : .accessTokenRejected
     }
 
     func endSession(_ id: String) {
+        entries[id]?.refresher?.cancel()
         guard let identity = entries.removeValue(forKey: id)?.session.identity,
             !entries.values.contains(where: { $0.session.identity === identity })
         else { return }
@@ -148,7 +148,10 @@ actor SessionStore {
             user: user, csrfToken: Self.randomToken(),
             identity: findOrCreateIdentity(of: user, client))
         entries[id] = StoredSession(
-            session: session, login: login, expiry: now + Self.lifetime, lastUse: now)
+            session: session, login: login, expiry: now + Self.lifetime, lastUse: now,
+            refresher: login.grant.map { grant in
+                Task { await refreshTokens(grant, ofSession: id, principal: session.principal) }
+            })
         if verifier == nil { verifier = Task { await verifySessionsPeriodically() } }
         return NewSession(
             id: id, session: session,
@@ -209,6 +212,27 @@ actor SessionStore {
         verifier = nil
     }
 
+    /// Refreshes a session's tokens until the session ends. Ends the session when the provider rejects a refresh, and
+    /// when the access token has expired because the provider is unavailable or has issued no refresh token.
+    private func refreshTokens(_ grant: OpenIDGrant, ofSession id: String, principal: String) async
+    {
+        var cause = "The access token has expired."
+        while let pause = grant.tokens.pauseBeforeRefresh(now: SystemClock.wall()) {
+            do { try await Task.sleep(for: pause) } catch { return }
+            do { try await grant.refresh() } catch {
+                let failure = APIError(error)
+                if failure.code == .loginFailed {
+                    cause = failure.message
+                    break
+                }
+                log.warn(
+                    "consoleTokenRefreshFailed", ["principal": principal, "cause": failure.message])
+            }
+        }
+        log.info("consoleSessionRevoked", ["principal": principal, "cause": cause])
+        endSession(id)
+    }
+
     /// Returns true if the cluster now rejects the session's credentials. Returns false if the cluster is unavailable,
     /// because operators need the console most during an outage.
     private func hasRevokedCredentials(_ entry: StoredSession) async -> Bool {
@@ -223,7 +247,7 @@ actor SessionStore {
     }
 
     /// Returns 244 bits from the kernel's random number generator as URL-safe text.
-    private static func randomToken() -> String {
+    static func randomToken() -> String {
         let entropy = LinuxEntropy()
         return UUID.random(entropy.next).description + UUID.random(entropy.next).description
     }

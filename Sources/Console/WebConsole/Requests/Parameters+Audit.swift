@@ -1,3 +1,4 @@
+internal import Configuration
 internal import Telemetry
 internal import TextFormats
 
@@ -27,8 +28,21 @@ extension Parameters {
             guard var value = values[name] else { continue }
             // A connector's configuration can contain secrets under any name.
             if name == "config" { value = (value.members ?? []).map(\.name).browserValue }
+            if name == "settings" { value = Self.withoutSecrets(brokerSettings: value) }
             fields.append("request.\(name)", value.string ?? Self.abbreviated(value).text())
         }
+    }
+
+    /// Hides the value of each broker setting that is a password, or that is unknown and may therefore be a secret.
+    private static func withoutSecrets(brokerSettings: JSONValue) -> JSONValue {
+        let entries = (brokerSettings.members ?? []).map { member in
+            let isSecret =
+                SettingTables.broker(withListenerPrefix: member.name)?.isSensitive ?? true
+            return (
+                member.name, isSecret && member.value != .null ? .string("[hidden]") : member.value
+            )
+        }
+        return object(entries: entries)
     }
 
     /// Shortens each string and number in a value, so that one long element cannot fill the whole log field.

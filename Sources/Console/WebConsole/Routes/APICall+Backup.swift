@@ -12,21 +12,15 @@ extension APICall {
         (request.tls, request.connectTimeout, request.timeout) = (
             settings.serviceTLS, .seconds(3), .seconds(5)
         )
-        let result: Result<HTTPClientResponse, HTTPClientError> = await withCheckedContinuation {
-            continuation in
-            http.send(request) { continuation.resume(returning: $0) }
-        }
-        switch result {
-        case .failure(let error):
+        let response: HTTPClientResponse
+        do { response = try await http.response(to: request) } catch {
             throw APIError(.unavailable, "The backup process does not respond: \(error)")
-        case .success(let response):
-            guard response.isSuccess, let status = JSONValue(bytes: response.body),
-                status["ageMs"] != nil
-            else {
-                throw APIError(
-                    .unavailable, "console.backup.url is not the --http-listener of a backup.")
-            }
-            return object(["backup": status])
         }
+        guard response.isSuccess, let status = JSONValue(bytes: response.body),
+            status["ageMs"] != nil
+        else {
+            throw APIError(.unavailable, "console.backup.url is not the HTTP listener of a backup.")
+        }
+        return object(["backup": status])
     }
 }

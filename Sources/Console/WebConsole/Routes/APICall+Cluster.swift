@@ -236,10 +236,11 @@ extension APICall {
     }
 
     static func findingJSON(of finding: HealthFinding) -> JSONValue {
-        object([
+        let remedies = finding.remedies.map(\.forConsole)
+        return object([
             "severity": finding.severity.rawValue, "check": finding.check,
-            "problem": finding.problem, "evidence": finding.evidence, "remedy": finding.remedy,
-            "remedies": finding.remedies.map(\.json), "deadline": finding.deadline,
+            "problem": finding.problem, "evidence": finding.evidence, "remedy": remedies.text,
+            "remedies": remedies.map(\.json), "deadline": finding.deadline,
         ])
     }
 
@@ -267,6 +268,23 @@ extension APICall {
             ])
         }
         return object(["id": id, "configs": configs, "logDirs": directories])
+    }
+
+    /// Changes the dynamic configs of one broker, or the defaults of all brokers if the parameter `id` is `all`.
+    func configureBroker() async throws {
+        let isClusterDefault = try parameters.text("id") == "all"
+        let name: Identifier =
+            isClusterDefault
+            ? "" : Identifier(node: BrokerID(try parameters.nonNegativeInt32("id")))
+        try await admin.alterConfigs(
+            of: ConfigResource(.broker, name), try configChanges(in: "settings"))
+    }
+
+    /// Returns the changes in an object parameter. A null value removes the config.
+    func configChanges(in parameter: String) throws(APIError) -> [ConfigChange] {
+        try parameters.objectMembers(parameter).map { name, value in
+            value.map { .set(name, $0) } ?? .delete(name)
+        }
     }
 
     /// Describes a resource's configuration with its documentation, which `Admin.describeConfigs` does not request.

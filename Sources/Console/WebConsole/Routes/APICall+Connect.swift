@@ -125,8 +125,7 @@ extension APICall {
         guard !settings.connectURLs.isEmpty else {
             throw APIError(
                 .notConfigured,
-                "No Connect worker is configured. Set console.connect.urls, or pass --connect-url to "
-                    + "martlet console.")
+                "No Connect worker is configured. Set console.connect.urls.")
         }
         // Reload the user's permissions before a change, because no broker will authorize this request.
         if operation == .alter { await view.topology.invalidate() }

@@ -20,13 +20,34 @@ extension APICall {
 
     func registerSchema() async throws -> JSONValue {
         let (subject, definition) = try await proposedSchema()
-        try await requireWritePermission(on: subject)
+        try await requirePermission(.write, named: "Write", on: subject)
         let (id, version) = try await configuredRegistry().call {
             client throws(RegistryClientError) in
             let id = try client.register(definition, subject: subject)
             return (id, try client.lookUp(definition, subject: subject).version)
         }
         return object(["id": id, "version": version])
+    }
+
+    /// Soft-deletes one version or all versions of a subject. Records that use these schemas remain readable.
+    func deleteSchema() async throws {
+        let subject = try await visibleSubject(in: parameters)
+        let version = try parameters.optionalNonNegativeInt32("version")
+        try await requirePermission(.delete, named: "Delete", on: subject)
+        let path = ["subjects", subject] + (version.map { ["versions", String($0)] } ?? [])
+        _ = try await configuredRegistry().call { client throws(RegistryClientError) in
+            try client.request("DELETE", path)
+        }
+    }
+
+    func setSchemaCompatibility() async throws {
+        let subject = try await visibleSubject(in: parameters)
+        let level = try parameters.text("compatibility")
+        // The Write permission is not enough, because the level restricts the schemas that producers may register.
+        try await requirePermission(.alterConfigs, named: "AlterConfigs", on: subject)
+        _ = try await configuredRegistry().call { client throws(RegistryClientError) in
+            try client.request("PUT", ["config", subject], body: object(["compatibility": level]))
+        }
     }
 
     private func proposedSchema() async throws -> (subject: String, SchemaDefinition) {
@@ -53,8 +74,10 @@ extension APICall {
         return (subject, definition)
     }
 
-    /// Requires the Write permission on the subject's topic, or the Alter permission on the cluster.
-    private func requireWritePermission(on subject: String) async throws {
+    /// Requires a permission on the subject's topic, or the Alter permission on the cluster.
+    private func requirePermission(
+        _ operation: AclOperation, named permission: String, on subject: String
+    ) async throws {
         // Reload the user's permissions before a change, because no broker will authorize this request.
         await view.topology.invalidate()
         if try await view.topology.value().allowsOnCluster(.alter) { return }
@@ -63,11 +86,11 @@ extension APICall {
             request.includeTopicAuthorizedOperations = true
             let operations = try await admin.send(request).message.topics.first?
                 .topicAuthorizedOperations
-            if (operations ?? 0) & (1 << Int32(AclOperation.write.rawValue)) != 0 { return }
+            if (operations ?? 0) & (1 << Int32(operation.rawValue)) != 0 { return }
         }
         throw APIError(
             .forbidden,
-            "Registering a schema requires the Write permission on the subject's topic, or Alter on the cluster."
+            "This change requires the \(permission) permission on the subject's topic, or Alter on the cluster."
         )
     }
 }

@@ -12,8 +12,7 @@ extension APICall {
         guard let registry = identity.registry else {
             throw APIError(
                 .notConfigured,
-                "No schema registry is configured. Set console.schema.registry.url, or pass "
-                    + "--schema-registry-url to martlet console.")
+                "No schema registry is configured. Set console.schema.registry.url.")
         }
         return registry
     }

@@ -106,16 +106,37 @@ extension APICall {
     }
 
     func configureTopic() async throws {
-        let changes = try parameters.objectMembers("configs").map { name, value in
-            value.map { ConfigChange.set(name, $0) } ?? .delete(name)
-        }
         try await admin.alterConfigs(
-            of: ConfigResource(.topic, try parameters.name("name")), changes)
+            of: ConfigResource(.topic, try parameters.name("name")),
+            try configChanges(in: "configs"))
     }
 
     func addPartitions() async throws {
         try await admin.createPartitions(
             of: try parameters.name("name"), count: try parameters.nonNegativeInt32("count"))
+    }
+
+    /// Deletes the records of all partitions up to their high watermarks (KIP-107).
+    func emptyTopic() async throws {
+        // The cached topology may lack partitions that were just added.
+        await view.topology.invalidate()
+        let topic = try await topic(named: try parameters.name("name"))
+        if let offline = topic.partitions.firstIndex(where: { $0.leader < 0 }) {
+            throw APIError(
+                .unavailable, "Partition \(offline) has no leader, so no records were deleted.")
+        }
+        let results = try await admin.deleteRecords(
+            topic.partitions.indices.map { (TopicPartition(topic.name, Int32($0)), Offset(-1)) })
+        let failures = results.compactMap { partition, result -> (Int32, APIError)? in
+            guard case .failure(let error) = result else { return nil }
+            return (partition.partition, APIError(error))
+        }
+        guard let (partition, first) = failures.first else { return }
+        guard failures.count < results.count else { throw first }
+        throw APIError(
+            first.code,
+            "Only \(results.count - failures.count) of \(results.count) partitions are known to be empty. "
+                + "Partition \(partition) failed: \(first.message)")
     }
 
     func deleteTopic() async throws { try await admin.deleteTopics([try parameters.name("name")]) }

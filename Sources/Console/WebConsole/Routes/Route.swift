@@ -122,9 +122,15 @@ struct Route: Sendable {
         router.addJSONRoute("POST", "records/produce", .write) { try await $0.produceRecord() }
         router.addJSONRoute("POST", "records/resend", .write) { try await $0.resendRecord() }
         router.addJSONRoute("POST", "schemas/register", .write) { try await $0.registerSchema() }
+        addPostRoute("schemas/configure", .confirming("subject")) {
+            try await $0.setSchemaCompatibility()
+        }
+        addPostRoute("schemas/delete", .confirming("subject")) { try await $0.deleteSchema() }
+        addPostRoute("brokers/configure", .confirming("id")) { try await $0.configureBroker() }
         addPostRoute("topics/create", .write) { try await $0.createTopic() }
         addPostRoute("topics/configure", .confirming("name")) { try await $0.configureTopic() }
         addPostRoute("topics/add-partitions", .confirming("name")) { try await $0.addPartitions() }
+        addPostRoute("topics/empty", .confirming("name")) { try await $0.emptyTopic() }
         addPostRoute("topics/delete", .confirming("name")) { try await $0.deleteTopic() }
         addPostRoute("topics/undelete", .write) { try await $0.undeleteTopic() }
         addPostRoute("topics/purge", .confirming("name")) { try await $0.purgeDeletedTopic() }

@@ -99,10 +99,7 @@ struct ConnectWorker: Sendable {
     private func sendHTTPRequest(_ request: HTTPClientRequest) async throws(APIError)
         -> HTTPClientResponse
     {
-        let result = await withCheckedContinuation { continuation in
-            http.send(request) { continuation.resume(returning: $0) }
-        }
-        do { return try result.get() } catch {
+        do { return try await http.response(to: request) } catch {
             let cause = ConnectorSecrets.withoutCredentials("\(error)")
             throw APIError(.unavailable, "The Connect worker did not respond: \(cause)")
         }

@@ -1,6 +1,8 @@
 internal import Bytes
+internal import HTTPClient
 internal import Model
 internal import Platform
+internal import Ports
 internal import Records
 internal import RegistryClient
 internal import SchemaFormats
@@ -14,12 +16,20 @@ final class RegistryConnection: Sendable {
 
     private let client: SchemaRegistryClient
 
-    init(url: String, authorization: String?, tls: TLSSettings) {
+    /// Creates a client. `authorization` is called for each request, because an access token changes during a session.
+    init(url: String, tls: TLSSettings, authorization: @escaping @Sendable () -> String?) {
         var configuration = RegistryClientConfiguration(urls: [url])
-        (configuration.authorization, configuration.tls) = (authorization, tls)
+        configuration.tls = tls
         (configuration.connectTimeout, configuration.timeout) = (.seconds(2), .seconds(5))
         (configuration.retriesMax, configuration.cacheCapacity) = (0, 100)
-        client = SchemaRegistryClient(configuration)
+        let http = CurlHTTPClient()
+        client = SchemaRegistryClient(configuration) { anonymous throws(HTTPClientError) in
+            var request = anonymous
+            if let value = authorization() {
+                request.headers.append(HTTPHeaderField("Authorization", value))
+            }
+            return try http.perform(request)
+        }
     }
 
     /// Runs a blocking call of the registry client on a worker thread.

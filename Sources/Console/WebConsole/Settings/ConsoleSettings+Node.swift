@@ -21,12 +21,14 @@ extension ConsoleSettings {
         guard let listener = node.httpListener, settings.flag("console.enable") else { return nil }
         let stores = try Self.stores { settings.text($0) }
         let isConfidential = stores.https != nil || listener.host.isLoopbackHost
+        let openID = try OpenIDSettings { settings.text($0) }
         self.init(boundHost: listener.host) {
             ListenerSelection(
                 node: node, trustStore: stores.trust.trustStore, isConfidential: isConfidential,
-                registered: await brokerEndpoints()
+                prefersAccessTokens: openID != nil, registered: await brokerEndpoints()
             ).access
         }
+        self.openID = openID
         allowsWrites = settings.text("console.allow.writes").flatMap(Bool.init)
         let advertised = node.advertisedListeners + node.advertisedControllerListeners
         allowedHosts = settings.list("console.allowed.hosts") + advertised.map(\.host)

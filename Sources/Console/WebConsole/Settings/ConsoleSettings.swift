@@ -29,13 +29,15 @@ public struct ConsoleSettings: Sendable {
     public var allowedHosts: [String] = []
     /// The key store for HTTPS, or nil for plain HTTP.
     public var tls: TLSSettings?
-    /// The trust store for Connect workers and the schema registry.
+    /// The trust store for Connect workers, the schema registry and the OpenID Connect provider.
     public var serviceTLS = TLSSettings()
     /// The REST URL of one worker of each Connect cluster.
     public var connectURLs: [String] = []
     public var schemaRegistryURL: String?
     /// The URL of the `--http-listener` of `martlet backup run`.
     public var backupURL: String?
+    /// The provider at which users can log in, or nil.
+    public var openID: OpenIDSettings?
     /// The time without a request after which a session ends.
     public var sessionTimeout = Duration.minutes(30)
     public var sessionsMax = 64
@@ -65,16 +67,27 @@ public struct ConsoleSettings: Sendable {
             "\(tls == nil ? "http" : "https")://\(HostAndPort(host: isWildcard ? "localhost" : boundHost, port: port))"
     }
 
+    /// Returns the way in which the console connects to the cluster. A console that has a provider never admits
+    /// visitors without a login.
+    func access() async -> ClusterAccess {
+        let access = await cluster()
+        guard openID != nil, case .shared = access else { return access }
+        return .loginUnavailable(Self.openIDNeedsOAuthBearer)
+    }
+
+    static let openIDNeedsOAuthBearer =
+        "Single sign-on is configured, but the console's broker listener does not accept access tokens. Add "
+        + "OAUTHBEARER to its sasl.enabled.mechanisms."
+
     /// Returns the reason why the console rejects changes, or nil if it accepts them.
     func readOnlyReason(requiresLogin: Bool) -> String? {
-        let setting = node == nil ? "pass --allow-writes" : "set console.allow.writes=true"
         switch allowsWrites {
         case true: return nil
         case false: return "The console is configured to be read-only."
         case nil:
             guard !requiresLogin, !isBoundToLoopback else { return nil }
             return "The console is read-only, because the cluster has no authentication and other "
-                + "machines can reach this port. To allow changes, \(setting)."
+                + "machines can reach this port. To allow changes, set console.allow.writes=true."
         }
     }
 }
@@ -108,6 +121,12 @@ public enum ClusterAccess: Sendable {
         case .loginUnavailable(let cause), .unavailable(let cause): cause
         case .shared, .login: nil
         }
+    }
+
+    /// The claim that contains the user's name in an access token, or nil if users cannot log in with such a token.
+    var subjectClaim: String? {
+        for case .accessToken(let claim) in loginMethods { return claim }
+        return nil
     }
 
     var loginMethods: [LoginMethod] {

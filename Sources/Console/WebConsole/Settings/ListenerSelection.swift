@@ -11,6 +11,8 @@ struct ListenerSelection {
     let trustStore: TLSSettings.Store?
     /// Whether the console uses HTTPS or a loopback address. The console accepts private keys only in that case.
     let isConfidential: Bool
+    /// Whether users log in with OpenID Connect, which needs a listener with OAUTHBEARER.
+    var prefersAccessTokens = false
     let registered: [Endpoint]
 
     private var endpoints: [Endpoint] {
@@ -25,7 +27,10 @@ struct ListenerSelection {
                     "No broker has the listener \(name). Correct console.listener.name.")
         }
         // Prefer the inter-broker listener, because it is the only listener that brokers are guaranteed to reach.
-        let ordered = endpoints.filter { $0.listener == node.interBrokerListener } + endpoints
+        var ordered = endpoints.filter { $0.listener == node.interBrokerListener } + endpoints
+        if prefersAccessTokens {
+            ordered = ordered.filter { clusterAccess(through: $0).subjectClaim != nil } + ordered
+        }
         let chosen =
             ordered.first { !saslMethods(of: $0).isEmpty } ?? ordered.first(
                 where: requestsClientCertificates)
@@ -103,9 +108,7 @@ struct ListenerSelection {
 
     /// Returns a message that explains why users cannot log in through this listener, and how to enable logins.
     private func loginUnavailableMessage(for endpoint: Endpoint) -> String {
-        let (name, address) = (
-            endpoint.listener, HostAndPort(host: endpoint.host, port: endpoint.port)
-        )
+        let name = endpoint.listener
         let cause =
             if !isEndpointOfThisNode(endpoint) {
                 "This node does not have the listener \(name), so it cannot verify client certificates for it. "
@@ -118,8 +121,7 @@ struct ListenerSelection {
                     + "only over HTTPS. Set console.ssl.keystore.location and restart the node."
             }
         return cause
-            + " You can also run the console on your own machine, with your own credentials: "
-            + "martlet console --bootstrap-server \(address) --command-config client.properties"
+            + " You can also run a standalone console on your own machine, with your own credentials."
     }
 
     private func clientTLS(of endpoint: Endpoint) throws(ConfigError) -> TLSSettings {

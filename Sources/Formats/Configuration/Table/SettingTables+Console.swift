@@ -41,7 +41,33 @@ extension SettingTables {
                 "Martlet only. Memory limit of the child process that serves the console and the "
                     + "schema registry. 0 means a quarter of the container's memory limit, or 1 GiB "
                     + "if there is no such limit."),
-        ] + consoleTLS
+        ] + consoleTLS + consoleOpenID
+    }
+
+    @_optimize(none) private static var consoleOpenID: [Setting] {
+        [
+            .string(
+                "console.oidc.issuer.url", "",
+                "Martlet only. Issuer of the OpenID Connect provider at which console users log in."
+            ),
+            .string(
+                "console.oidc.client.id", "",
+                "Martlet only. Client ID of the console at the OpenID Connect provider."),
+            .password(
+                "console.oidc.client.secret", "",
+                "Martlet only. Client secret of the console. Leave it empty for a public client."),
+            .string(
+                "console.oidc.redirect.url", "",
+                "Martlet only. URL at which browsers open the console, including a proxy's path "
+                    + "prefix. Register it as the redirect URI at the OpenID Connect provider."),
+            .list(
+                "console.oidc.scopes", "",
+                "Martlet only. Scopes that the console requests in addition to openid."),
+            .list(
+                "console.oidc.authorization.parameters", "",
+                "Martlet only. Further parameters of the console's authorization request, as "
+                    + "name=value pairs such as audience=kafka."),
+        ]
     }
 
     @_optimize(none) private static var consoleTLS: [Setting] {
@@ -60,8 +86,9 @@ extension SettingTables {
                 "Martlet only. Password of the private key in the console's key store."),
             .string(
                 "console.ssl.truststore.location", "",
-                "Martlet only. Trust store with which the console verifies brokers, Connect workers "
-                    + "and the schema registry. The default is that of console.listener.name."),
+                "Martlet only. Trust store with which the console verifies brokers, Connect workers, "
+                    + "the schema registry and the OpenID Connect provider. For brokers, the default "
+                    + "is that of console.listener.name."),
             .string(
                 "console.ssl.truststore.type", "JKS",
                 "Martlet only. Format of the console's trust store: PEM, PKCS12 or JKS."),

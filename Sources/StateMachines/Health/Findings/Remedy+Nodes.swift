@@ -298,7 +298,7 @@ extension Remedy {
         "raise segment.bytes and segment.ms of topics that roll many small segments, because each segment needs "
             + "several inodes")
 
-    static let purgeDeletedTopics = discarding(
+    package static let purgeDeletedTopics = discarding(
         "the deleted topics, which can then no longer be undeleted",
         "find the deleted topics that still have files, and remove them with --purge",
         run: "martlet topics --describe --deleted")

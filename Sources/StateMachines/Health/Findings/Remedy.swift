@@ -9,6 +9,10 @@ package struct Remedy: Hashable, Sendable, CustomStringConvertible {
     /// The data that the action discards, or nil if the action keeps all data.
     package let loss: String?
 
+    package init(action: String, command: String?, loss: String?) {
+        (self.action, self.command, self.loss) = (action, command, loss)
+    }
+
     static func keepingData(_ action: String, run command: String? = nil) -> Remedy {
         Remedy(action: action, command: command, loss: nil)
     }

@@ -70,6 +70,12 @@ class ConsoleClient:
 
         return eventually(check, lambda: f"{route} {query}, which returned {str(last[0])[:3000]}", timeout=90)
 
+    def wait_post(self, route, /, **body):
+        """Repeats an idempotent POST request while it fails with `unavailable`. Returns the response."""
+        status, answer = eventually(lambda: (result := self.try_post(route, **body))[0] != 503 and result, route)
+        assert status == 200, (route, status, answer)
+        return answer
+
     def session(self):
         session = self.get("session")
         self.token = session["csrfToken"]

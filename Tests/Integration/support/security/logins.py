@@ -59,7 +59,9 @@ class TokenIssuer:
 
     def token(self, user, life=60, issuer="https://id.example"):
         now = int(time.time())
-        claims = {"sub": user, "iss": issuer, "aud": "kafka", "iat": now, "exp": now + life}
+        return self.sign({"sub": user, "iss": issuer, "aud": "kafka", "iat": now, "exp": now + life})
+
+    def sign(self, claims):
         header = {"alg": "RS256", "kid": self.key_id}
         text = ".".join(in_base64(json.dumps(part).encode()) for part in (header, claims))
         signed = subprocess.run(

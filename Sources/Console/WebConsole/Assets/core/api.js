@@ -91,8 +91,8 @@ export async function loadSession(signal) {
   return session;
 }
 
-export async function logIn(credentials) {
-  Object.assign(session, await post('login', credentials), { hasExpired: false });
+export async function logIn(credentials, path = 'login') {
+  Object.assign(session, await post(path, credentials), { hasExpired: false });
 }
 
 export async function logOut() {

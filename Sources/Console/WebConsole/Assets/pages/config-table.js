@@ -15,6 +15,10 @@ function valueInReadableUnit({ name, value }) {
   return name.endsWith('.bytes') ? bytes(number) : null;
 }
 
+/** Returns a warning if a change of this setting can delete records. */
+export const recordDeletionWarning = (name) =>
+  /retention|cleanup\.policy/.test(name) && 'This change can make the brokers delete records.';
+
 function nameCell({ name, documentation }) {
   return [h('code.value', name), documentation && h('span.value.documentation', documentation)];
 }

@@ -2,15 +2,17 @@
 
 import { logIn, session } from '../core/api.js';
 import { h } from '../core/dom.js';
-import { retain } from '../core/view.js';
+import { redraw, retain } from '../core/view.js';
 import { closeDialog, submission } from '../ui/dialog.js';
 import { selectField, textField } from '../ui/fields.js';
+import { button } from '../ui/layout.js';
 import { notice } from '../ui/status.js';
+import { beginSingleSignOn, completeSingleSignOn } from './single-sign-on.js';
 
 function prepareLoginPage(form) {
   document.title = 'Log in · Martlet';
   closeDialog();
-  form.querySelector('input')?.focus();
+  form.querySelector('input, button')?.focus();
 }
 
 const LABELS = { DELEGATION_TOKEN: 'Delegation token', CERTIFICATE: 'Client certificate' };
@@ -32,12 +34,7 @@ function credentialFields(mechanism) {
       return [
         h(
           'p.muted',
-          'Create a token with your Kerberos ticket or your other credentials: ',
-          h(
-            'code',
-            'martlet delegation-tokens --bootstrap-server HOST:PORT --command-config client.properties ' +
-              '--create --max-life-time-period -1',
-          ),
+          'Create a delegation token with your Kerberos ticket or your other credentials, and enter it here.',
         ),
         textField('Token ID', 'username', { required: true }),
         secretField('HMAC'),
@@ -50,7 +47,7 @@ function credentialFields(mechanism) {
           required: true,
           hint:
             'Select one or two PEM files. The node keeps the key in memory until your session ends. ' +
-            'To convert a key store, run: openssl pkcs12 -in client.p12 -nodes -out client.pem',
+            'A PKCS12 or JKS key store must be converted to PEM first.',
         }),
       ];
     default:
@@ -73,37 +70,70 @@ async function readCertificate() {
 
 const submitLogin = async ({ files, ...values }) => logIn(files ? { ...values, ...(await readCertificate()) } : values);
 
-export function loginPage() {
-  const form = retain('login form', () => submission(submitLogin));
+function credentialsView(form) {
   const mechanism = form.mechanism ?? session.mechanisms[0];
+  return [
+    ...credentialFields(mechanism),
+    session.mechanisms.length > 1 &&
+      selectField(
+        'SASL mechanism',
+        'mechanism',
+        session.mechanisms.map((name) => [name, LABELS[name] ?? name]),
+        {
+          hint: 'Select the mechanism that your Kafka clients use.',
+          onchange: (event) => {
+            form.mechanism = event.target.value;
+          },
+        },
+      ),
+  ];
+}
+
+/** Returns the state of the form. If the provider has just responded, the form submits that response at once. */
+function createForm(providerResponse) {
+  const form = submission((values) => (form.usesProvider ? beginSingleSignOn() : submitLogin(values)));
+  form.usesProvider = session.oidc;
+  if (providerResponse) form.run(() => completeSingleSignOn(providerResponse));
+  return form;
+}
+
+function otherMethodButton(form) {
+  const toggle = () => {
+    Object.assign(form, { usesProvider: !form.usesProvider, error: null });
+    redraw();
+  };
+  return button(form.usesProvider ? 'Use Kafka credentials' : 'Use single sign-on', toggle, { kind: 'quiet' });
+}
+
+export function loginPage(providerResponse) {
+  const form = retain('login form', () => createForm(providerResponse));
+  const { usesProvider } = form;
   return h(
     'main.centered',
     h(
       'form.card.login',
-      { onsubmit: form.onsubmit, mounted: prepareLoginPage },
+      { key: String(usesProvider), onsubmit: form.onsubmit, mounted: prepareLoginPage },
       h('img', { src: 'assets/logo.svg', alt: '' }),
       h(
         'div',
         h('h1', 'Log in to Martlet'),
-        h('p.muted', 'Use your Kafka credentials. Your ACLs apply to every action.'),
+        h(
+          'p.muted',
+          `Use your ${usesProvider ? 'organization’s account' : 'Kafka credentials'}. Your ACLs apply to every action.`,
+        ),
       ),
       session.notice && notice('info', session.notice),
       session.hasExpired && !form.error && notice('info', 'Your session has ended. Log in again to continue.'),
-      ...credentialFields(mechanism),
-      session.mechanisms.length > 1 &&
-        selectField(
-          'SASL mechanism',
-          'mechanism',
-          session.mechanisms.map((name) => [name, LABELS[name] ?? name]),
-          {
-            hint: 'Select the mechanism that your Kafka clients use.',
-            onchange: (event) => {
-              form.mechanism = event.target.value;
-            },
-          },
-        ),
+      ...(usesProvider ? [] : credentialsView(form)),
       form.error && notice('bad', form.error.message),
-      mechanism && h('button.button.primary', { 'aria-busy': form.isBusy }, form.isBusy && h('span.spinner'), 'Log in'),
+      session.mechanisms.length > 0 &&
+        h(
+          'button.button.primary',
+          { 'aria-busy': form.isBusy },
+          form.isBusy && h('span.spinner'),
+          usesProvider ? 'Log in with single sign-on' : 'Log in',
+        ),
+      session.oidc && otherMethodButton(form),
     ),
   );
 }

@@ -16,6 +16,7 @@ import { loginPage } from './login.js';
 import { openSearch } from './search.js';
 import { SECTIONS } from './sections.js';
 import { openShortcutHelp } from './shortcuts.js';
+import { takeProviderResponse } from './single-sign-on.js';
 
 const SESSION_REFRESH_SECONDS = 30;
 
@@ -29,7 +30,9 @@ addEventListener('hashchange', () => {
 export function shell() {
   const resource = live('session', SESSION_REFRESH_SECONDS, loadSession);
   if (!resource.data) return h('main.centered', whenLoaded(resource));
-  if (needsLogin()) return loginPage();
+  // A user who is already logged in discards the response, so that a forged link cannot affect the session.
+  const providerResponse = takeProviderResponse();
+  if (needsLogin()) return loginPage(providerResponse);
   watchHealth();
   const section = SECTIONS.find(({ id }) => id === (route.path[0] ?? 'cluster'));
   return [

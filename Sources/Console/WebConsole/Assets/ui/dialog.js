@@ -49,20 +49,26 @@ export function dialog() {
   );
 }
 
-/** Returns a form's state and a submit handler. The handler calls `action(values)` unless a call is in progress. */
+/**
+ * Returns a form's state and a submit handler. The handler calls `action(values)` unless a call is in progress.
+ * `run(task)` shows the progress and the error of another asynchronous function in the same form.
+ */
 export function submission(action) {
   const state = { isBusy: false, error: null };
-  state.onsubmit = async (event) => {
-    event.preventDefault();
+  state.run = async (task) => {
     if (state.isBusy) return;
     Object.assign(state, { isBusy: true, error: null });
     try {
-      await action(Object.fromEntries(new FormData(event.target)));
+      await task();
     } catch (error) {
       state.error = error;
     }
     state.isBusy = false;
     redraw();
+  };
+  state.onsubmit = (event) => {
+    event.preventDefault();
+    return state.run(() => action(Object.fromEntries(new FormData(event.target))));
   };
   return state;
 }
@@ -72,7 +78,8 @@ export function submission(action) {
  *
  * - `fields(values)` describes the content. `values` holds what the user has entered so far.
  * - `submit(values)` performs the action and returns a message. If it opens another dialog, it returns nothing.
- * - `typeToConfirm` is a name that the user must type before a destructive action is enabled.
+ * - `typeToConfirm` is a name that the user must type before a destructive action is enabled, or a function of
+ *   `values` that returns the name.
  * - `obstacle` explains why the action is not possible, and disables it.
  * - `back()` returns to the previous step.
  */
@@ -89,6 +96,7 @@ export function openForm({ title, action, fields, submit, isDestructive, typeToC
   const read = (event) => {
     values = Object.fromEntries(new FormData(event.currentTarget));
   };
+  const expected = () => (typeof typeToConfirm === 'function' ? typeToConfirm(values) : typeToConfirm);
   openDialog(
     title,
     () =>
@@ -99,7 +107,7 @@ export function openForm({ title, action, fields, submit, isDestructive, typeToC
           'div.dialog-body',
           fields(values),
           obstacle && notice('warning', obstacle),
-          typeToConfirm && textField(['Type ', h('code', typeToConfirm), ' to confirm'], 'confirm'),
+          typeToConfirm && textField(['Type ', h('code', expected()), ' to confirm'], 'confirm'),
           form.error && notice('bad', form.error.message),
         ),
         h(
@@ -110,7 +118,7 @@ export function openForm({ title, action, fields, submit, isDestructive, typeToC
             'button.button',
             {
               class: isDestructive ? 'danger' : 'primary',
-              disabled: Boolean(obstacle || (typeToConfirm && values.confirm !== typeToConfirm)),
+              disabled: Boolean(obstacle || (typeToConfirm && values.confirm !== expected())),
               'aria-busy': form.isBusy,
             },
             form.isBusy && h('span.spinner'),

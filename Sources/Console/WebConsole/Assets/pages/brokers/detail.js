@@ -8,6 +8,7 @@ import { badge, bar, emptyState, whenLoaded } from '../../ui/status.js';
 import { numberColumn, table } from '../../ui/table.js';
 import { isUnavailable, liveCluster } from '../cluster/model.js';
 import { configTable } from '../config-table.js';
+import { configActions } from './actions.js';
 import { brokerAddress, brokerBadges } from './badges.js';
 
 export default function brokerPage(id) {
@@ -38,7 +39,10 @@ function brokerPageContent(broker) {
     details
       ? whenLoaded(details, ({ logDirs, configs }) => [
           card({ title: 'Log directories' }, directoryTable(logDirs)),
-          card({ title: 'Configuration' }, configTable(configs)),
+          card(
+            { title: 'Configuration' },
+            configTable(configs, (config) => configActions(String(broker.id), config)),
+          ),
         ])
       : card(
           {},

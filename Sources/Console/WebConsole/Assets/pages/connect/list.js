@@ -21,11 +21,7 @@ export default function connectorsPage() {
           emptyState('connector', 'No Connect cluster is configured', [
             'Set ',
             h('code', 'console.connect.urls'),
-            ' to the REST address of a Connect worker, or pass ',
-            h('code', '--connect-url'),
-            ' to ',
-            h('code', 'martlet console'),
-            '.',
+            ' to the REST address of a Connect worker.',
           ]),
         ),
   ];
@@ -43,16 +39,7 @@ function workerUnavailableView(error) {
       'connector',
       'Connect is not available',
       error,
-      h(
-        'p.muted',
-        'Start a worker with ',
-        h('code', 'martlet connect-standalone'),
-        ' or ',
-        h('code', 'connect-distributed'),
-        ', or correct ',
-        h('code', 'console.connect.urls'),
-        '.',
-      ),
+      h('p.muted', 'Start a Connect worker, or correct ', h('code', 'console.connect.urls'), '.'),
     ),
   );
 }

@@ -7,8 +7,9 @@ import { href, param, setParams } from '../../core/router.js';
 import { retain } from '../../core/view.js';
 import { codeBlock, highlightJSON } from '../../ui/code.js';
 import { select } from '../../ui/fields.js';
-import { button, card, copyButton, pageHeader, properties, segmented } from '../../ui/layout.js';
+import { button, card, copyButton, iconButton, pageHeader, properties, segmented, writes } from '../../ui/layout.js';
 import { tag, whenLoaded } from '../../ui/status.js';
+import { confirmDeleteSchema, openSetCompatibility } from './actions.js';
 import { schemaType } from './formats.js';
 import { openRegister } from './register.js';
 
@@ -28,7 +29,11 @@ export default function subjectPage(subject) {
         tag(schemaType(schema.type)),
         schema.compatibility && tag(`Compatibility: ${words(schema.compatibility)}`),
       ],
-      actions: schema && button('New version', () => openRegister(schema), { symbol: 'plus', kind: 'primary' }),
+      actions: schema && [
+        button('Delete', () => confirmDeleteSchema(schema), writes({ symbol: 'trash' })),
+        button('Set compatibility', () => openSetCompatibility(schema), writes()),
+        button('New version', () => openRegister(schema), { symbol: 'plus', kind: 'primary' }),
+      ],
     }),
     schema
       ? h('div.schema-layout', versionList(schema), h('div.stack', versionCard(schema), referencesView(schema)))
@@ -55,7 +60,8 @@ function versionList({ subject, versions, version }) {
   );
 }
 
-function versionCard({ versions, version, id, type, text, against, diff }) {
+function versionCard(schema) {
+  const { versions, version, id, type, text, against, diff } = schema;
   const showsDiff = diff && param('view') !== 'schema';
   const highlight = (line) => (type === 'PROTOBUF' ? line : highlightJSON(line));
   const lines = (op) => diff.filter((line) => line.op === op).length;
@@ -70,6 +76,7 @@ function versionCard({ versions, version, id, type, text, against, diff }) {
     diff &&
       segmented('View', { '': 'Changes', schema: 'Schema' }, showsDiff ? '' : 'schema', (view) => setParams({ view })),
     copyButton('Copy the schema', () => text),
+    iconButton('Delete this version', 'trash', () => confirmDeleteSchema(schema, version), writes()),
   ];
   const description = [`Schema ID ${id}`, showsDiff && ` · lines added: ${lines('+')}, removed: ${lines('-')}`];
   return card(

@@ -1,4 +1,4 @@
-// The dialogs that create, change and delete a topic.
+// The dialogs that create, change, empty and delete a topic.
 
 import { post } from '../../core/api.js';
 import { h } from '../../core/dom.js';
@@ -6,6 +6,7 @@ import { navigate } from '../../core/router.js';
 import { confirmAction, openForm } from '../../ui/dialog.js';
 import { fieldRow, numberField, optionalNumber, parsePairs, textArea, textField } from '../../ui/fields.js';
 import { notice } from '../../ui/status.js';
+import { recordDeletionWarning } from '../config-table.js';
 
 export function openCreateTopic() {
   openForm({
@@ -62,21 +63,19 @@ export function openAddPartitions({ name, partitions }) {
   });
 }
 
-/** Returns true if changing this setting can delete records. */
-const deletesRecords = (setting) => /retention|cleanup\.policy/.test(setting);
-
 async function changeTopicSetting(name, setting, value) {
   await post('topics/configure', { name, configs: { [setting]: value }, confirm: name });
   return `${setting} was changed.`;
 }
 
 export function openEditSetting(topic, config) {
+  const warning = recordDeletionWarning(config.name);
   openForm({
     title: `Configure ${topic}`,
     action: 'Save',
     fields: () => [
       textField(h('code', config.name), 'value', { value: config.value ?? '' }),
-      deletesRecords(config.name) && notice('warning', 'This change can make the brokers delete records.'),
+      warning && notice('warning', warning),
     ],
     submit: ({ value }) => changeTopicSetting(topic, config.name, value),
   });
@@ -89,7 +88,7 @@ export function confirmRestoreDefault(topic, config) {
       `Topic ${topic} will use the broker’s value of `,
       h('code', config.name),
       '. ',
-      deletesRecords(config.name) && 'This change can make the brokers delete records.',
+      recordDeletionWarning(config.name),
     ],
     action: 'Restore',
     submit: () => changeTopicSetting(topic, config.name, null),
@@ -114,6 +113,30 @@ export function confirmProtection(topic) {
     action: protects ? 'Protect topic' : 'Remove protection',
     isDestructive: !protects,
     submit: () => changeTopicSetting(topic.name, PROTECTION, protects ? 'true' : unprotected),
+  });
+}
+
+/** Returns the reason why the brokers would refuse to delete the topic's records, if the configuration shows any. */
+function obstacleToEmptying(topic) {
+  if (isProtected(topic)) return 'This topic is protected from deletion. Remove the protection first.';
+  const isCompactOnly = topic.configs?.some(({ name, value }) => name === 'cleanup.policy' && value === 'compact');
+  return isCompactOnly && 'A compacted topic cannot be emptied. Set cleanup.policy to compact,delete first.';
+}
+
+export function confirmEmptyTopic(topic) {
+  const { name } = topic;
+  confirmAction({
+    title: 'Empty topic',
+    text:
+      'All records that the topic now holds will be deleted, and cannot be undeleted. The topic keeps its ' +
+      'partitions and its configuration, and new records continue at the current offsets.',
+    obstacle: obstacleToEmptying(topic),
+    action: 'Empty topic',
+    typeToConfirm: name,
+    submit: async ({ confirm }) => {
+      await post('topics/empty', { name, confirm });
+      return `Topic ${name} was emptied.`;
+    },
   });
 }
 

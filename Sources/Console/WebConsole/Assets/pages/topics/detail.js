@@ -27,6 +27,7 @@ import { recordBrowser } from '../records/browser.js';
 import { openProduce } from '../records/produce.js';
 import {
   confirmDeleteTopic,
+  confirmEmptyTopic,
   confirmProtection,
   confirmRestoreDefault,
   isProtected,
@@ -51,6 +52,7 @@ export default function topicPage(name) {
       ],
       actions: topic && [
         button('Delete', () => confirmDeleteTopic(topic), writes({ symbol: 'trash' })),
+        button('Empty', () => confirmEmptyTopic(topic), writes()),
         topic.configs && button(isProtected(topic) ? 'Unprotect' : 'Protect', () => confirmProtection(topic), writes()),
         button('Add partitions', () => openAddPartitions(topic), writes({ symbol: 'plus' })),
         button('Produce', () => openProduce(topic), writes({ symbol: 'play', kind: 'primary' })),

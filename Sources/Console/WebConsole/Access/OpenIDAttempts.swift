@@ -1,0 +1,75 @@
+internal import Bytes
+internal import Cryptography
+internal import Model
+
+/// The rules that tie the response of an OpenID Connect provider to the browser that started the login. The type
+/// performs no I/O.
+///
+/// A started login has no entry on the server, so anonymous clients cannot displace the logins of other users. The
+/// browser keeps a ticket in a cookie, and the login's secrets are derived from that ticket and the console's key.
+struct OpenIDAttempts {
+    /// The time that a user has to log in at the provider.
+    static let lifetime = Duration.minutes(10)
+    /// The number of completed logins that are remembered. A replay of an older login relies on the provider, which
+    /// must accept each code only once (RFC 6749 §4.1.2).
+    static let completedMax = 1_024
+
+    /// The secrets of one login.
+    struct Attempt: Equatable {
+        /// The value of the browser's cookie, in the form `EXPIRY.RANDOM`.
+        let ticket: String
+        let state: String
+        let nonce: String
+        /// The PKCE code verifier and its S256 challenge (RFC 7636 §4).
+        let codeVerifier: String
+        let codeChallenge: String
+    }
+
+    private let key: SharedBytes
+    /// The states of the completed logins, oldest first.
+    private var completed: [String] = []
+
+    init(key: String) { self.key = SharedBytes(utf8: key) }
+
+    /// Starts a login. `random` must be unpredictable.
+    func begin(random: String, now: Timestamp) throws -> Attempt {
+        try attempt(ticket: "\(now.rawValue + Self.lifetime.inMilliseconds).\(random)")
+    }
+
+    /// Returns the login to which the provider has responded with `state`.
+    ///
+    /// - Throws: `login_failed` unless the browser with this ticket started that login and may still complete it.
+    func resume(ticket: String?, state: String, now: Timestamp) throws -> Attempt {
+        let attempt = try attempt(ticket: ticket ?? "")
+        guard SharedBytes(utf8: state).constantTimeEquals(SharedBytes(utf8: attempt.state)),
+            let expiry = Int64(attempt.ticket.prefix { $0 != "." }), now.rawValue < expiry,
+            !completed.contains(state)
+        else { throw Self.unknownAttempt }
+        return attempt
+    }
+
+    /// Records that the provider has issued valid tokens for a login.
+    ///
+    /// - Throws: `login_failed` if a concurrent request has completed the same login.
+    mutating func complete(_ attempt: Attempt) throws(APIError) {
+        guard !completed.contains(attempt.state) else { throw Self.unknownAttempt }
+        if completed.count == Self.completedMax { completed.removeFirst() }
+        completed.append(attempt.state)
+    }
+
+    private static let unknownAttempt = APIError(
+        .loginFailed,
+        "This login has expired, was already used, or was started in another browser or at another address. "
+            + "Log in again.")
+
+    private func attempt(ticket: String) throws(CryptographyError) -> Attempt {
+        func secret(_ purpose: String) throws(CryptographyError) -> String {
+            try SHA256.hmac(SharedBytes(utf8: "\(purpose) \(ticket)"), key: key).base64URL
+        }
+        let verifier = try secret("verifier")
+        return Attempt(
+            ticket: ticket, state: try secret("state"), nonce: try secret("nonce"),
+            codeVerifier: verifier,
+            codeChallenge: try SHA256.hash(SharedBytes(utf8: verifier)).base64URL)
+    }
+}

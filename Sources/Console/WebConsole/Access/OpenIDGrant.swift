@@ -1,0 +1,41 @@
+internal import Model
+internal import SASL
+internal import Synchronization
+
+/// The current tokens of one session that was started with OpenID Connect. The session's Kafka clients read the access
+/// token whenever they authenticate, so a refresh keeps their connections and their cached data.
+struct OpenIDGrant: Sendable {
+    private final class Storage: Sendable {
+        let tokens: Mutex<OpenIDTokens>
+
+        init(_ tokens: OpenIDTokens) { self.tokens = Mutex(tokens) }
+    }
+
+    /// The claim from which the brokers read the user's name.
+    let subjectClaim: String
+    let source: BearerTokenSource
+    private let provider: OpenIDClient
+    private let storage: Storage
+
+    var tokens: OpenIDTokens { storage.tokens.withLock { $0 } }
+
+    init(_ tokens: OpenIDTokens, from provider: OpenIDClient, subjectClaim: String) {
+        let storage = Storage(tokens)
+        (self.storage, self.provider, self.subjectClaim) = (storage, provider, subjectClaim)
+        source = BearerTokenSource { storage.tokens.withLock { $0.accessToken } }
+    }
+
+    /// Replaces the tokens, unless the provider has issued no refresh token.
+    ///
+    /// - Throws: `login_failed` if the provider has revoked the grant, or has issued a token for another user.
+    func refresh() async throws {
+        let old = tokens
+        guard let refreshToken = old.refreshToken else { return }
+        let new = try await provider.refresh(refreshToken)
+        guard
+            LoginRequest.subject(of: new.accessToken, in: subjectClaim)
+                == LoginRequest.subject(of: old.accessToken, in: subjectClaim)
+        else { throw APIError(.loginFailed, "The refreshed access token names another user.") }
+        storage.tokens.withLock { $0 = new }
+    }
+}
