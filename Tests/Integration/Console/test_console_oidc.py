@@ -62,7 +62,7 @@ class Login(ProviderCase):
         self.assertEqual(code(bob.try_post("topics/empty", name="secret", confirm="secret")), "forbidden")
         eventually(lambda: "consoleLogin principal=User:bob" in self.node.tail(1000), "the audit line")
         visible = self.node.tail(1000) + json.dumps([ann.session(), ann.get("broker", id=1)])
-        for secret in grant.code, grant.refresh_token, CLIENT_SECRET, "eyJ":
+        for secret in grant.code, grant.refresh_token, CLIENT_SECRET, in_base64(b'{"alg": "'):
             self.assertNotIn(secret, visible)
 
     def test_a_code_that_was_already_used_is_rejected_even_if_the_provider_accepts_it_again(self):

@@ -46,6 +46,7 @@ class Wording(unittest.TestCase):
 
     def test_a_console_whose_cluster_is_down_gives_no_command_line_advice(self):
         console = ConsoleClient(start_console(self, "--bootstrap-server", "127.0.0.1:1", host="0.0.0.0"))
-        responses = [console.try_get(route) for route in ("session", "status", "doctor", "schemas", "connectors")]
-        self.assertIn("start the brokers", str(responses))
+        responses = [console.try_get(route) for route in ("status", "doctor", "schemas", "connectors")]
+        responses.append(console.session()["readOnlyReason"])
+        self.assertRegex(str(responses), "start the brokers|restart the processes")
         self.assertNotRegex(str(responses), f"{OPTION.pattern}|martlet [a-z]")

@@ -19,12 +19,12 @@ public struct OpenIDSettings: Sendable {
     /// - Parameter text: Returns the value of a setting, or nil or an empty string if it is unset.
     public init?(_ text: (String) -> String?) throws(ConfigError) {
         func optional(_ name: String) -> String? {
-            text("console.oidc.\(name)").flatMap { $0.isEmpty ? nil : $0 }
+            text(name).flatMap { $0.isEmpty ? nil : $0 }
         }
         func url(_ name: String) throws(ConfigError) -> String {
             guard let url = optional(name), Self.host(of: url) != nil else {
                 throw ConfigError(
-                    "console.oidc.\(name)", value: optional(name),
+                    name, value: optional(name),
                     allowed: "an http or https URL without a query or a fragment")
             }
             return url
@@ -32,16 +32,21 @@ public struct OpenIDSettings: Sendable {
         func list(_ name: String) -> [String] {
             (optional(name) ?? "").split { $0 == "," || $0 == " " }.map(String.init)
         }
-        let registration = ["issuer.url", "client.id", "client.secret", "redirect.url"]
+        let registration = [
+            "console.oidc.issuer.url", "console.oidc.client.id", "console.oidc.client.secret",
+            "console.oidc.redirect.url",
+        ]
         guard registration.contains(where: { optional($0) != nil }) else { return nil }
-        (issuer, redirectURL) = (try url("issuer.url"), try url("redirect.url"))
-        guard let clientID = optional("client.id") else {
+        (issuer, redirectURL) = (
+            try url("console.oidc.issuer.url"), try url("console.oidc.redirect.url")
+        )
+        guard let clientID = optional("console.oidc.client.id") else {
             throw ConfigError(
                 "console.oidc.client.id", value: nil, allowed: "the console's ID at the provider")
         }
-        (self.clientID, clientSecret) = (clientID, optional("client.secret"))
-        scopes = ["openid"] + list("scopes").filter { $0 != "openid" }
-        authorizationParameters = try list("authorization.parameters").map {
+        (self.clientID, clientSecret) = (clientID, optional("console.oidc.client.secret"))
+        scopes = ["openid"] + list("console.oidc.scopes").filter { $0 != "openid" }
+        authorizationParameters = try list("console.oidc.authorization.parameters").map {
             pair throws(ConfigError) in
             let parts = pair.split(separator: "=", maxSplits: 1)
             guard parts.count == 2 else {

@@ -86,12 +86,7 @@ class Glewlwyd(Service):
             connection.executescript(schema.read())
         connection.close()
         # Debian's package links the configuration of the login page to a directory instead of the file.
-        shutil.copytree(
-            "/usr/share/glewlwyd/webapp",
-            pages,
-            ignore=shutil.ignore_patterns("config.json"),
-            ignore_dangling_symlinks=True,
-        )
+        shutil.copytree("/usr/share/glewlwyd/webapp", pages, ignore=shutil.ignore_patterns("config.json"))
         shutil.copy("/etc/glewlwyd/config-2.7.json/config.json", pages)
         types = {"html": "text/html", "css": "text/css", "js": "text/javascript", "json": "application/json"}
         listed = ",".join(f'{{extension=".{name}"; mime_type="{kind}"; compress=0}}' for name, kind in types.items())

@@ -35,7 +35,7 @@ export function openSetCompatibility({ subject, compatibility }) {
   });
 }
 
-/** Asks to delete one version of a subject, or all versions if `version` is undefined. */
+/** Opens the dialog that deletes one version of a subject, or all versions if `version` is undefined. */
 export function confirmDeleteSchema({ subject, versions }, version) {
   const action = version ? `Delete version ${version}` : 'Delete subject';
   confirmAction({

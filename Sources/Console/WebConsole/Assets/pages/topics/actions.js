@@ -116,7 +116,7 @@ export function confirmProtection(topic) {
   });
 }
 
-/** Returns the reason why the brokers would refuse to delete the topic's records, if the configuration shows any. */
+/** Returns the reason why the brokers would reject a request to delete the topic's records, if any. */
 function obstacleToEmptying(topic) {
   if (isProtected(topic)) return 'This topic is protected from deletion. Remove the protection first.';
   const isCompactOnly = topic.configs?.some(({ name, value }) => name === 'cleanup.policy' && value === 'compact');
