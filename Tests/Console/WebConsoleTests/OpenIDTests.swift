@@ -1,5 +1,7 @@
 import Bytes
 import Model
+import Ports
+import TestSupport
 import Testing
 import TextFormats
 
