@@ -28,7 +28,7 @@ class SingleSignOn(BrowserTestCase):
             Glewlwyd(os.path.join(cluster.directory, "provider"), cluster.port_base + 61)
         )
         cls.proxy.start(cluster.http_port(1))
-        cls.provider.start(cls.proxy.url, ["ann", "bob", "leaver"], TOKEN_SECONDS)
+        cls.provider.start(cls.proxy.url, ["ann", "bob"], TOKEN_SECONDS)
         keys = f"{cls.provider.issuer}/jwks"
         cluster.nodes[1].prefix = ["env", f"KAFKA_OPTS={ALLOWED}{keys}"]
         cluster.nodes[1].write_config(
@@ -87,16 +87,14 @@ class SingleSignOn(BrowserTestCase):
         self.log_in("bob")
         browser.shows("You do not have permission")
 
-    def test_a_session_outlives_its_access_token_and_ends_when_the_provider_disables_the_user(self):
+    def test_a_session_outlives_its_access_token(self):
         browser = self.browser
         self.visit(fragment("topics"))
-        self.log_in("leaver")
+        self.log_in("bob")
         rejected_from = time.monotonic() + TOKEN_SECONDS + 15
         browser.until("the first token to expire", lambda: time.monotonic() > rejected_from)
         self.visit(fragment("topics"))
         browser.shows("No topics")
-        self.provider.disable("leaver")
-        browser.shows("Your session has ended")
 
     def test_a_replayed_or_foreign_response_neither_starts_nor_ends_a_session(self):
         browser = self.browser

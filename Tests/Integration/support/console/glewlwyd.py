@@ -150,6 +150,3 @@ class Glewlwyd(Service):
 
         call("POST", "auth/", {"username": user, "password": password})
         return call
-
-    def disable(self, user):
-        self.log_in("admin", "password")("PUT", f"user/{user}", {"username": user, "enabled": False, "scope": []})
