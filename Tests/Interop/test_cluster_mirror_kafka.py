@@ -18,11 +18,7 @@ class KafkaMirror(MirrorTestCase, InteropTest):
         mirror = self.start_mirror(source, destination, ".*")
 
         # The fence of a switch rejects the smallest batch, but lets an open transaction end.
-        producer = Bank(source).producer("mover")
-        producer.begin_transaction()
-        producer.produce("moving", "last")
-        producer.flush()
-        switch = mirror.spawn("--switch", "--topics", "moving")
+        switch, producer = self.hold_switch(mirror, source, "moving")
         self.until(
             "the fence",
             lambda: (error := write(source, "moving", [""])) and error.code() == KafkaError.MSG_SIZE_TOO_LARGE,
@@ -30,7 +26,7 @@ class KafkaMirror(MirrorTestCase, InteropTest):
         producer.commit_transaction()
         self.assertIn("Point the clients at this cluster now", switch.communicate()[0])
         self.assertEqual(raw_batches(destination.nodes[1], "moving"), raw_batches(source.nodes[1], "moving"))
-        self.assertEqual(read(destination, "moving")[0][2], b"last")
+        self.assertEqual([record[2] for record in read(destination, "moving")[:2]], [b"first", b"last"])
 
         # The auditor does not recover if it starts while Kafka is loading the new `__consumer_offsets` topic.
         lookup = ["consumer-groups", "--describe", "--group", "auditor"]

@@ -293,16 +293,10 @@ final class MirrorCommand {
         submit { [self] () throws(MirrorError) in
             let planner = try planner()
             let plan = try planner.start(
-                candidates, for: command, progress: progress,
+                candidates, for: command, sourceTopics: sourceTopics, progress: progress,
                 defaultReplicationFactor: context.brokerSettings.int("default.replication.factor"),
                 now: context.loop.wallTime)
-            result.warnings = earlierWarnings
-            if plan.isFailback,
-                let warning = try planner.warning(
-                    aboutFailback: command, sourceTopics: sourceTopics)
-            {
-                result.warnings.append(warning)
-            }
+            result.warnings = earlierWarnings + plan.warnings
             try report(plan.summary, rejection: plan.rejection)
             return plan.change
         }
@@ -378,7 +372,7 @@ final class MirrorCommand {
                 result.warnings.append(warning)
             }
             let fenced = topics.filter { $0.state.wasSwitched && !$0.state.areProducersStopped }
-            client.configs(of: fenced.map(\.name), keys: SourceTopicConfigs.fence.keys.sorted()) {
+            client.configs(of: fenced.map(\.name), keys: MirroredTopicState.fence.keys.sorted()) {
                 [self] found in
                 if let problem = found.error?.description ?? found.value?.problem {
                     return reject(Self.uncheckedSource(problem))
@@ -430,7 +424,8 @@ final class MirrorCommand {
             result.warnings = earlierWarnings + planner.warnings(of: action, for: topics)
             result.selectedTopics = topics.map(\.name)
             result.summary = planner.unfencingInstructions(for: fenced)
-            return try planner.change(topics, by: action, fenced: fenced)
+            let deadline = context.loop.wallTime + .milliseconds(command.timeoutMs)
+            return try planner.change(topics, by: action, fenced: fenced, deadline: deadline)
         }
     }
 
@@ -445,7 +440,7 @@ final class MirrorCommand {
         manager.queryProgress(query) { [self] progress in
             let makePlan = { [self] (planner: MirrorPlanner) throws(MirrorError) -> FailoverPlan in
                 FailoverPlan(
-                    of: try planner.topics(selectedBy: command), in: planner.mirror, choice: choice,
+                    of: try planner.topics(selectedBy: command), by: planner, choice: choice,
                     progress: progress, localTime: context.loop.wallTime)
             }
             attempt { () throws(MirrorError) in
@@ -468,7 +463,8 @@ final class MirrorCommand {
         -> ClusterMirrorChange
     {
         result.selectedTopics = plan.topics.map(\.name)
-        result.unprotectedTopics = planner.unprotectedTopics
+        result.unprotectedTopics = planner.unprotectedTopics + planner.leftoverTopics
+        result.uncertainties = planner.uncertainties(of: plan.topics)
         result.warnings = planner.warnings(of: .stop, for: plan.topics)
         let olderCut = planner.olderCut(among: plan.topics).map { [$0] } ?? []
         try report(plan.summary + olderCut, rejection: plan.rejection)

@@ -7,9 +7,9 @@ public import Model
 ///                                          ▼  │
 ///                                       switching ─► stopping ─► stopped
 ///
-/// A new topic starts in `mirroring`, an existing empty topic in `logTruncation`, and a topic that has records in
-/// `logAlignment`. A topic that is being aligned or copied can enter `failed`, and leaves that phase when it is
-/// resumed. A failed topic can also be paused. Every phase before `stopping` can change to `stopping`.
+/// A new topic starts in `mirroring`, and an existing topic starts in `logAlignment`. A topic that is being aligned or
+/// copied can enter `failed`, and leaves that phase when it is resumed. A failed topic can also be paused. Every phase
+/// before `stopping` can change to `stopping`.
 public enum MirrorPhase: Int8, CaseIterable, Sendable {
     /// The leaders search for the end of the records that they share with the source. No record is removed yet.
     case logAlignment = 1
@@ -96,6 +96,10 @@ extension ClusterMirrorReport: ExtensionMessage {
 }
 
 extension MirroredTopicState: ClusterMirrorMessage {
+    /// The configs that make a source topic read-only for a switch. A transaction marker has 78 bytes and is never
+    /// compressed, so open transactions can still end. Every compressed data batch is larger.
+    public static let fence = ["compression.type": "gzip", "max.message.bytes": "78"]
+
     /// The phase of the topic. An unknown code counts as `failed`, which keeps the topic read-only.
     public var phase: MirrorPhase {
         get { MirrorPhase(rawValue: phaseCode) ?? .failed }

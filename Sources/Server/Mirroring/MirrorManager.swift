@@ -78,6 +78,15 @@ package final class MirrorManager {
         }
     }
 
+    /// The topics that the switch of another cluster's mirror has made read-only. Only the first shard reports them.
+    package var fencedTopics: [Identifier] {
+        guard context.index == 0, !context.isClosed else { return [] }
+        let image = context.image
+        var names: [Identifier] = []
+        image.forEachTopic { if image.isFenced(topic: $0.name) { names.append($0.name) } }
+        return names
+    }
+
     /// Returns this shard's replicas of a topic, in the order of their indexes.
     package func partitions(of id: TopicID) -> [Partition] {
         let count = Int32(context.image.topic(id)?.partitionCount ?? 0)

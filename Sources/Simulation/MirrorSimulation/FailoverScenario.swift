@@ -16,7 +16,7 @@ package final class FailoverScenario {
         case plannedSwitch
     }
 
-    private static let mirrorName: Identifier = "dr"
+    static let mirrorName: Identifier = "dr"
     private static let timeout = Duration.seconds(90)
     private static let partitionCounts: [(topic: Identifier, count: Int32)] = [
         (BankApplication.ledger, BankApplication.partitionCount), (BankApplication.audit, 1),
@@ -25,19 +25,23 @@ package final class FailoverScenario {
 
     /// The first broken invariant, or nil if the run has passed.
     package private(set) var violation: String?
-    private var writable: SimulatedSite
-    private var standby: SimulatedSite
+    private(set) var writable: SimulatedSite
+    private(set) var standby: SimulatedSite
     private let isTiered: Bool
     /// The one-way delay of the link.
     private let linkDelay: Duration
     private var application: Application?
     private var round = 0
+    /// The way in which the application has last moved.
+    private var lastMove: Move?
+    /// A topic that the standby site has created after the cut of the last failover, so that only that site has it.
+    private(set) var leftoverTopic: Identifier?
     /// The transfers that the bank's producers have aborted, and the transfers that every later failover must keep.
     private var transfers: (aborted: Set<String>, required: Set<String>) = ([], [])
 
-    private var time: VirtualTime { writable.cluster.time }
-    private var timeline: Timeline { writable.cluster.timeline }
-    private func isChosen(oneIn count: Int) -> Bool { time.randomInt(1...count) == 1 }
+    var time: VirtualTime { writable.cluster.time }
+    var timeline: Timeline { writable.cluster.timeline }
+    func isChosen(oneIn count: Int) -> Bool { time.randomInt(1...count) == 1 }
 
     /// Runs the scenario.
     package init(seed: UInt64) {
@@ -70,6 +74,7 @@ package final class FailoverScenario {
             try startMirror()
             let watcher = CommittedReader(of: mirroredPartitions, in: standby.cluster)
             for _ in 0..<time.randomInt(2...6) { step(on: [writable, standby]) }
+            if isChosen(oneIn: 4) { try interruptSwitch() }
             try move(by: Move.allCases[time.randomInt(0...Move.allCases.count - 1)])
             watcher.stop()
             try verify().checkContains(watcher.contents, "consumedRecordsSurvive")
@@ -96,7 +101,7 @@ package final class FailoverScenario {
     // MARK: Mirroring
 
     /// The standby site's topics that are or were mirrored.
-    private var mirroredTopics: [MirroredTopic] {
+    var mirroredTopics: [MirroredTopic] {
         standby.cluster.checker.committedMetadata.clusterMirror(Self.mirrorName)?.topics ?? []
     }
 
@@ -109,7 +114,7 @@ package final class FailoverScenario {
     /// Returns the name of the topic that the application may create in a round.
     private static func lateLedger(of round: Int) -> Identifier { "ledger-late-\(round)" }
 
-    private func command(_ action: ClusterMirrorAction, topics: [String] = [])
+    func command(_ action: ClusterMirrorAction, topics: [String] = [])
         -> ClusterMirrorCommand
     {
         ClusterMirrorCommand(
@@ -121,7 +126,6 @@ package final class FailoverScenario {
     /// all topics, and all transfers that were acknowledged when the faults ended.
     private func startMirror() throws(MirrorViolation) {
         standby.endFaults()
-        // A topic that was created after the cut of a failover stays behind, with parts of divergent transactions.
         let moved = writable.cluster.checker.committedMetadata.clusterMirror(Self.mirrorName)
         let late = (0..<round).map(Self.lateLedger).filter { name in
             moved?.topics.contains { $0.name == name } == true
@@ -131,16 +135,21 @@ package final class FailoverScenario {
             standby.cluster.checker.stopChecking(topic: topic)
         }
         // The former source may compact its divergent records before the failback begins.
-        if round > 0, isChosen(oneIn: 2) { try waitUntilHealthy([standby]) }
+        if round > 0, isChosen(oneIn: 2) {
+            try waitUntilHealthy([standby])
+            try checkFormerSource(wasSwitched: lastMove == .plannedSwitch)
+        }
         if round > 0, isChosen(oneIn: 3) { standby.beginLongAbsence() }
         var creation = command(.create)
         let servers = writable.brokerHosts.map { "\($0):\(NodeLayout.brokerPort)" }
         creation.properties = [
             .init(name: "bootstrap.servers", value: servers.joined(separator: ","))
         ]
-        // The parentheses make the name a pattern, so the topic need not exist yet.
-        let start = command(
-            .start, topics: topics.map(\.text) + ["(\(Self.lateLedger(of: round)))"])
+        // The parentheses make a name a pattern, so the source need not have the topic.
+        let patterns = [leftoverTopic, Self.lateLedger(of: round)].compactMap {
+            $0.map { "(\($0))" }
+        }
+        let start = command(.start, topics: topics.map(\.text) + patterns)
         standby.execute(creation) { [standby] result in
             guard [.none, .duplicateResource].contains(ErrorCode(rawValue: result.code)) else {
                 return false
@@ -184,18 +193,22 @@ package final class FailoverScenario {
         } else {
             sites[time.randomInt(0...sites.count - 1)].performRandomStep()
         }
-        let late = Self.lateLedger(of: round)
-        if sites.count > 1, isChosen(oneIn: 5), let bank = application?.bank,
-            writable.admin.isIdle, !writable.admin.topics.contains(late)
-        {
-            writable.admin.createTopic(late, partitionCount: 1) {
-                bank.accounts.append(TopicPartition(late, 0))
-            }
-        }
+        if sites.count > 1, isChosen(oneIn: 5) { createLateLedger() }
         advance(.milliseconds(time.randomInt(50...900)))
     }
 
-    private func forEachLink(_ body: (_ from: String, _ to: String) -> Void) {
+    /// Creates a further topic for the bank's transfers, at most once in each round.
+    private func createLateLedger() {
+        let late = Self.lateLedger(of: round)
+        guard let bank = application?.bank, writable.admin.isIdle,
+            !writable.admin.topics.contains(late)
+        else { return }
+        writable.admin.createTopic(late, partitionCount: 1) {
+            bank.accounts.append(TopicPartition(late, 0))
+        }
+    }
+
+    func forEachLink(_ body: (_ from: String, _ to: String) -> Void) {
         for first in writable.brokerHosts {
             for second in standby.brokerHosts {
                 body(first, second)
@@ -219,7 +232,7 @@ package final class FailoverScenario {
     }
 
     /// Advances the time. The end of a site's faults also removes the link's delay, so this method sets it again.
-    private func advance(_ duration: Duration) {
+    func advance(_ duration: Duration) {
         forEachLink {
             standby.cluster.network.degrade(from: $0, to: $1, .init(extraDelay: linkDelay))
         }
@@ -250,27 +263,31 @@ package final class FailoverScenario {
         if move != .plannedSwitch, isChosen(oneIn: 2) { waitForCutInsideBatch() }
         timeline.add("the application moves by \(move)")
         if move == .isolation {
+            // A topic that the mirror never sees gets parts of transactions, and stays behind in the failback.
+            if isChosen(oneIn: 2) { createLateLedger() }
             forEachLink { standby.cluster.network.cut(from: $0, to: $1) }
             advance(.milliseconds(time.randomInt(200...1_500)))
         }
         if move == .plannedSwitch {
-            // A switch moves only the topics that the mirror has when the switch begins.
             for site in [writable, standby] { site.heal() }
-            try wait(until: "the topics exist") { writable.admin.isIdle }
-            if writable.admin.topics.contains(Self.lateLedger(of: round)) { try waitForCut() }
+            try excludeLeftoverTopic()
+            // The source may create a topic at any point of the switch.
+            if isChosen(oneIn: 2) { createLateLedger() }
         } else {
             writable.fail()
             application?.kill()
         }
         if isChosen(oneIn: 3) { standby.beginLongAbsence() }
-        var warnings: [String] = []
+        var (warnings, unprotected): ([String], [Identifier]) = ([], [])
         standby.execute(command(move == .plannedSwitch ? .switchOver : .stop, topics: [".*"])) {
             warnings += $0.warnings
+            unprotected = $0.unprotectedTopics
             return $0.code == 0
         }
         advance(.milliseconds(time.randomInt(1...(move == .plannedSwitch ? 2_000 : 40))))
         for _ in 0..<time.randomInt(0...2) { step(on: [standby]) }
         standby.heal()
+        if move == .plannedSwitch { try switchRemainingTopics() }
         try wait(until: "the topics are writable") {
             standby.admin.isIdle && mirroredTopics.allSatisfy { $0.state.phase == .stopped }
         }
@@ -283,7 +300,14 @@ package final class FailoverScenario {
         transfers.aborted.formUnion(application?.bank.aborted ?? [])
         if move == .plannedSwitch {
             transfers.required.formUnion(application?.bank.acknowledged ?? [])
+        } else {
+            try checkReport(ofUnprotected: unprotected)
         }
+        let late = Self.lateLedger(of: round)
+        let isLeftOver =
+            move != .plannedSwitch && !mirroredTopics.contains { $0.name == late }
+            && writable.cluster.checker.committedMetadata.topicID(named: late) != nil
+        (lastMove, leftoverTopic) = (move, isLeftOver ? late : nil)
     }
 
     /// Checks the site that has become writable, once with each replica as the leader, and returns its contents.
@@ -324,7 +348,7 @@ package final class FailoverScenario {
 
     // MARK: Waiting
 
-    private func waitUntilHealthy(_ sites: [SimulatedSite]) throws(MirrorViolation) {
+    func waitUntilHealthy(_ sites: [SimulatedSite]) throws(MirrorViolation) {
         let reason = { sites.lazy.compactMap(\.unhealthyReason).first }
         // A killed broker stays in the ISR until the controller fences it, so a site can look healthy at first.
         advance(.milliseconds(300))
@@ -333,7 +357,7 @@ package final class FailoverScenario {
 
     /// Advances the time until `condition` is true. In the meantime, the method ends the faults that were scheduled
     /// earlier, and starts the nodes whose absence has ended.
-    private func wait(until expectation: @autoclosure () -> String, _ condition: () -> Bool)
+    func wait(until expectation: @autoclosure () -> String, _ condition: () -> Bool)
         throws(MirrorViolation)
     {
         let deadline = time.now + Self.timeout

@@ -152,6 +152,13 @@ extension MetadataImage {
         return MirroredTopic(id: id, name: topic.name, state: state)
     }
 
+    /// Returns true if a topic has the configs with which the switch of another cluster's mirror makes it read-only.
+    public func isFenced(topic name: Identifier) -> Bool {
+        MirroredTopicState.fence.allSatisfy {
+            config($0.key, of: ConfigResource(.topic, name)) == $0.value
+        }
+    }
+
     /// Returns the group offsets of a mirrored topic's newest cut.
     public func mirroredGroupOffsets(of id: TopicID) -> MirroredGroupOffsets {
         message(ClusterMirror.Key.groupOffsets, of: ConfigResource(mirroredTopic: id))

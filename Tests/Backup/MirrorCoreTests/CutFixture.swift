@@ -14,6 +14,8 @@ struct CutFixture {
     /// The copy of the only partition of `__consumer_offsets`, or nil if the source has no groups.
     var offsetsCopy: PartitionCopy?
     var now = Instant.zero
+    /// See `CutAttempt.assumesLinkDelay`.
+    var assumesLinkDelay = false
 
     /// Creates topics that have an empty cut, and whose copies are verified and empty.
     init(_ partitionCounts: KeyValuePairs<Identifier, Int>) {
@@ -47,6 +49,7 @@ struct CutFixture {
             time: time, sourcePartitions: Set(partitions).union(snapshots.keys), progress: progress,
             groupOffsets: .snapshots(snapshots, isComplete: true),
             logStarts: Dictionary(uniqueKeysWithValues: partitions.map { ($0, .zero) }))
+        attempt.assumesLinkDelay = assumesLinkDelay
         for sweep in sweeps.count == 1 ? sweeps + sweeps : sweeps {
             var ends = snapshots.mapValues { _ in offsetsCopy?.position ?? .zero }
             for (partition, end) in zip(partitions, sweep) { ends[partition] = end }

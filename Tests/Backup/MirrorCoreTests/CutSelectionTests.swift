@@ -159,7 +159,26 @@ struct CutSelectionTests {
         fixture.describe([:])
         #expect(fixture.store() == [nil, nil])
         fixture.now = .zero + CutSelection.unreadableGracePeriod
+        // The producer of the new cut may have written its first transaction to the unreadable partition.
+        let reason = fixture.selection.makeCut().uncertainties["debit"]
+        #expect(reason?.contains("credit-0 could not be read") == expected.map { _ in true })
         #expect(fixture.store() == [nil, expected])
+    }
+
+    @Test(arguments: [(true, Int64(0), true), (false, 0, false), (true, 2, false)])
+    func `a cut that advances by overlapping sweeps is unverified`(
+        assumesLinkDelay: Bool, storedEnd: Int64, isUnverified: Bool
+    ) {
+        var fixture = CutFixture(["debit": 1, "plain": 1])
+        fixture.topics[0].state.partitions[0].endOffset = storedEnd
+        fixture.reports["debit-0"]?.producers = [.init(producerID: 7)]
+        fixture.assumesLinkDelay = assumesLinkDelay
+        fixture.attempt([2, 2])
+        for partition in ["debit-0", "plain-0"] { fixture.copy(partition, upTo: 2) }
+        #expect(
+            Array(fixture.selection.makeCut().uncertainties.keys) == (isUnverified ? ["debit"] : [])
+        )
+        #expect(fixture.store() == [2, 2])
     }
 
     @Test func `a failed topic with transactions stops its group until the topic is paused`() {

@@ -87,7 +87,8 @@ struct MirrorAclTests {
         try mirrored.fixture.start()
         let command = ClusterMirrorCommand(topics: [pattern], excludedTopics: ["pii-x"])
         let plan = try mirrored.fixture.planner().start(
-            [], for: command, progress: fixture.progress(.init()), defaultReplicationFactor: 1,
+            [], for: command, sourceTopics: [], progress: fixture.progress(.init()),
+            defaultReplicationFactor: 1,
             now: 0)
         try mirrored.fixture.submit(plan.change)
         let settings = try mirrored.fixture.planner().settings

@@ -23,13 +23,15 @@ struct MirrorFailoverTests {
     private func start(_ name: Identifier, in fixture: inout MirrorFixture) throws {
         try fixture.submit(
             fixture.planner().start(
-                [candidate(name)], for: ClusterMirrorCommand(topics: [name.text]),
+                [candidate(name)], for: ClusterMirrorCommand(topics: [name.text]), sourceTopics: [],
                 progress: fixture.progress(.init()), defaultReplicationFactor: 1, now: 0
             ).change)
     }
 
     /// Returns a fixture whose topic `orders` has begun a failback, and the source's proof of the shared records.
-    private func failingBack(sharedEnd: Int64 = 40) throws -> (MirrorFixture, SourceTopicConfigs) {
+    private func failingBack(sharedEnd: Int64 = 40, starts: Bool = true) throws -> (
+        MirrorFixture, SourceTopicConfigs
+    ) {
         var fixture = try MirrorFixture()
         let topics = ["orders", TopicSelection.offsetsTopic].map {
             NewTopic(name: $0, partitions: 1)
@@ -41,7 +43,7 @@ struct MirrorFailoverTests {
             phaseCode: MirrorPhase.stopped.rawValue, sourceClusterID: "destination",
             sourceTopicID: fixture.image.topicID(named: "orders")?.uuid ?? .zero,
             failoverEpoch: 1_100, partitions: [.init(endOffset: sharedEnd)])
-        try fixture.start(origin, existingEnd: 50)
+        if starts { try fixture.start(origin, existingEnd: 50) }
         return (fixture, origin)
     }
 
@@ -103,7 +105,8 @@ struct MirrorFailoverTests {
         let all = ClusterMirrorCommand(topics: [".*"], excludedTopics: ["secret.*"])
         try fixture.submit(
             fixture.planner().start(
-                [], for: all, progress: fixture.progress(.init()), defaultReplicationFactor: 1,
+                [], for: all, sourceTopics: [], progress: fixture.progress(.init()),
+                defaultReplicationFactor: 1,
                 now: 0
             ).change)
         let planner = try fixture.planner()
@@ -188,16 +191,34 @@ struct MirrorFailoverTests {
         #expect(limit > highest && fixture.image.nextProducerID.rawValue == 0)
     }
 
-    @Test func `a failback warns of a matching topic that only the former source has`() throws {
-        let planner = try failingBack().0.planner()
-        let cases: [(pattern: String, source: Set<Identifier>)] = [
-            (".*", []), (".*", ["orders"]), ("stock.*", []),
-        ]
-        let warns = try cases.map {
-            try planner.warning(aboutFailback: .init(topics: [$0.pattern]), sourceTopics: $0.source)
-                != nil
+    @Test
+    func `a selected topic that only the former source has is unprotected until it is excluded`()
+        throws
+    {
+        var (fixture, origin) = try failingBack(starts: false)
+        let creation = fixture.controller.createTopics(
+            [NewTopic(name: "late", partitions: 1), NewTopic(name: "other", partitions: 1)],
+            validateOnly: false)
+        try fixture.apply(creation)
+        let orders = MirrorPlanner.Candidate(
+            "orders", try #require(MirrorFixture.source()["orders"]), origin, logEnds: [100])
+        func start(excluding excluded: [String]) throws -> MirrorPlanner {
+            let command = ClusterMirrorCommand(topics: ["orders|late"], excludedTopics: excluded)
+            let plan = try fixture.planner().start(
+                [orders], for: command, sourceTopics: ["orders"],
+                progress: fixture.progress(.init(logEndOffset: 40)), defaultReplicationFactor: 1,
+                now: 0)
+            try fixture.submit(plan.change)
+            return try fixture.planner()
         }
-        #expect(warns == [true, false, false])
+        let planner = try start(excluding: [])
+        #expect(planner.leftoverTopics == ["late"])
+        let problems = planner.describe(fixture.progress(.init()), localTime: 1).problems
+        #expect(problems.joined().contains("late is selected but not protected"))
+        #expect(throws: MirrorError.self) {
+            try planner.checkSwitch(.init(topics: ["orders"]), sourceTopics: ["orders"])
+        }
+        #expect(try start(excluding: ["late"]).leftoverTopics.isEmpty)
     }
 
     @Test func `a failback waits for the group coordinators, and its cuts keep the shared end`()

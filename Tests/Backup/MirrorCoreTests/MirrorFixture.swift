@@ -124,6 +124,7 @@ struct MirrorFixture {
         }
         return try planner().start(
             candidates, for: ClusterMirrorCommand(topics: ["orders"], isConfirmed: isConfirmed),
+            sourceTopics: ["orders"],
             progress: progress(.init(logEndOffset: existingEnd)), defaultReplicationFactor: 1,
             now: 0)
     }
@@ -153,7 +154,7 @@ struct MirrorFixture {
         report: ClusterMirrorReport.Partition = .init(), now: Timestamp = 1
     ) throws -> FailoverPlan {
         FailoverPlan(
-            of: topics, in: try planner().mirror, choice: choice, progress: progress(report),
+            of: topics, by: try planner(), choice: choice, progress: progress(report),
             localTime: now)
     }
 

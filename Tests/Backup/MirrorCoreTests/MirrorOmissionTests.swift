@@ -103,6 +103,71 @@ struct MirrorOmissionTests {
         }
     }
 
+    @Test
+    func `a switch fences only after the transactions that were open at its start have ended`()
+        throws
+    {
+        var fixture = try MirrorFixture()
+        try fixture.start()
+        let topics = [try fixture.topic()]
+        var progress = SwitchProgress()
+        let readings: [(end: Offset, stable: Offset?)] = [(10, nil), (12, 4), (20, 9), (30, 10)]
+        let isDrained = readings.map { end, stable in
+            progress.receive(
+                highWatermarks: [partition: end],
+                stableOffsets: stable.map { [partition: $0] } ?? [:])
+            return progress.undrainedPartitions(of: topics).isEmpty
+        }
+        #expect(isDrained == [false, false, false, true])
+    }
+
+    @Test func `the brokers cancel a switch after its deadline, and report the read-only source`()
+        throws
+    {
+        var fixture = try MirrorFixture()
+        try fixture.start()
+        for deadline: Timestamp in [1_000, 60_000] {
+            try fixture.submit(
+                fixture.planner().change(
+                    [fixture.topic()], by: .switchOver, fenced: ["orders": .init()],
+                    deadline: deadline))
+        }
+        #expect(try fixture.planner().cancelExpiredSwitches(now: 60_000) == nil)
+        try fixture.submit(fixture.planner().cancelExpiredSwitches(now: 70_000))
+        let planner = try fixture.planner()
+        #expect(planner.topicsToUnfence.map(\.state.phase) == [.mirroring])
+        #expect(
+            planner.describe(fixture.progress(.init()), localTime: 1).problems.joined().contains(
+                "Neither cluster"))
+    }
+
+    @Test(arguments: [(Timestamp(1), true, false), (9, false, false), (9, true, true)])
+    func
+        `a failover is unverified if a topic's copy is older than the group offsets of another topic`(
+            offsetsTime: Timestamp, hasGroup: Bool, isUnverified: Bool
+        ) throws
+    {
+        var fixture = try withPausedTopic()
+        try fixture.submit(
+            fixture.cut(at: 20, groups: hasGroup ? ["billing": 20] : [:], time: offsetsTime))
+        try fixture.stop(fixture.planner().mirror.topics)
+        let planner = try fixture.planner()
+        let reasons = planner.uncertainties(of: planner.mirror.topics)
+        #expect(reasons.map { $0.contains("copy of topic other") } == (isUnverified ? [true] : []))
+    }
+
+    @Test func `the uncertainty of a cut is reported until the topic has a proven cut`() throws {
+        var fixture = try MirrorFixture()
+        try fixture.start()
+        var cut = MirrorFixture.cut(at: 10)
+        cut.uncertainties["orders"] = "The reason."
+        try fixture.submit(fixture.planner().store(cut, finishesSwitch: false))
+        let described = try fixture.planner().describe(fixture.progress(.init()), localTime: 1)
+        #expect(described.warnings == ["The reason."] && !described.isExactlyOnce)
+        try fixture.submit(fixture.cut(at: 20))
+        #expect(try fixture.planner().uncertainties(of: [fixture.topic()]).isEmpty)
+    }
+
     @Test func `a switch finishes although abort markers keep arriving`() throws {
         #expect(try lastRound([(10, 10, 9), (13, 12, 9), (16, 15, 9)]) == 2)
     }

@@ -114,7 +114,10 @@ struct MirrorPlannerTests {
         #expect(failure { _ = try discover(MirrorProgress([]) { _ in nil }) }.contains("leaders"))
         let change = try discover(fixture.progress(.init()))
         try fixture.submit(change)
-        #expect(try fixture.topic().state.phase == .logTruncation)
+        // The leaders check again that the topic is empty once it is read-only.
+        #expect(try fixture.topic().state.phase == .logAlignment)
+        try fixture.run(.stop)
+        #expect(try fixture.topic().state.failure.contains("had not begun"))
     }
 
     @Test func `an unprotected topic is a problem until the mirror copies that topic`() throws {
@@ -220,7 +223,7 @@ struct MirrorPlannerTests {
             fixture.planner().advance(fixture.progress(.init(sharedEndOffset: 38, isAligned: true)))
         )
         let plan = try fixture.planStart(origin, existingEnd: 60, sourceEnd: 38, isConfirmed: false)
-        #expect(!plan.isFailback && plan.rejection?.contains("Only this cluster") == true)
+        #expect(plan.rejection?.contains("Only this cluster") == true)
     }
 
     @Test
@@ -230,7 +233,7 @@ struct MirrorPlannerTests {
     {
         let fixture = try started(["mirror.topic.properties.exclude": "segment.*"])
         var configs = SourceTopicConfigs()
-        configs.values = SourceTopicConfigs.fence.merging([
+        configs.values = MirroredTopicState.fence.merging([
             "retention.ms": "5", "min.insync.replicas": "3", "segment.ms": "1000",
             "vendor.option": "x",
             "remote.storage.enable": "true",

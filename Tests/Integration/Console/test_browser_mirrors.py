@@ -20,6 +20,7 @@ class MirrorsPage(BrowserTestCase):
 
         source.nodes[1].kill()
         self.browser.shows("cannot reach its source", ".notice")
+        self.browser.shows(f"{mirror.name} --stop --topics '.*'", ".notice")
         self.assertRegex(self.browser.text(".figures"), r"(?i)newest cut\s+[\d.]+ s\s+Lag in records\s+Unknown")
         self.assertEqual(self.browser.count("main .badge.good"), 0)
 

@@ -171,19 +171,15 @@ class Copying(MirrorTestCase):
 
     def test_a_switch_that_times_out_makes_the_source_writable_again(self):
         self.source.create_topic("blocked", 1, max_message_bytes=400000)
-        producer = Producer(client_settings(self.source, transactional_id="blocking"))
-        producer.init_transactions(LIMIT)
-        producer.begin_transaction()
-        producer.produce("blocked", "open")
-        producer.flush(LIMIT)
         mirror = self.mirror("blocked")
-        switch = mirror.spawn("--switch", "--topics", "blocked", "--timeout-ms", "4000")
+        switch, producer = self.hold_switch(mirror, self.source, "blocked")
         self.until("the fence", lambda: "max.message.bytes=78" in self.configs(self.source, "blocked"))
-        self.assertIn("is cancelled", switch.communicate(timeout=LIMIT)[0])
+        self.assertIn("is cancelled", mirror.error_of("--switch", "--topics", "blocked", "--timeout-ms", "500"))
+        self.assertIn("Do not move the clients", switch.communicate(timeout=LIMIT)[0])
         self.until("the former config", lambda: "max.message.bytes=400000" in self.configs(self.source, "blocked"))
         self.assertNotIn("gzip", self.configs(self.source, "blocked") + self.configs(self.destination, "blocked"))
         producer.commit_transaction(LIMIT)
-        self.wait_for_cut(mirror, "blocked", [2])
+        self.wait_for_cut(mirror, "blocked", [4])
 
     def test_a_producer_of_the_destination_with_a_mirrored_producer_id_loses_no_record(self):
         # The first producers of two new clusters have the same producer ID, and start with the same sequence number.

@@ -1,4 +1,7 @@
-"""The records that a failover keeps if the mirror lags, if a partition is offline, or if the link is slow."""
+"""The records that a failover keeps if the mirror lags, if a partition is offline, or if the link is slow.
+
+One test measures the traffic of an idle mirror.
+"""
 
 import os
 import threading
@@ -9,8 +12,10 @@ from confluent_kafka import Producer
 from support.cluster import PORT_BASE
 from support.console.console_data import client_settings, commit, committed
 from support.storage.backups import LIMIT, read
-from support.storage.mirrors import MirrorTestCase, new_cluster, write
-from support.tcp_proxy import LatencyProxy
+from support.storage.mirrors import MirrorTestCase, delete_records, new_cluster, write
+from support.tcp_proxy import LatencyProxy, TCPProxy
+
+LINK_PORT, PROXY_PORT = PORT_BASE + 50, PORT_BASE + 51
 
 
 class LagTestCase(MirrorTestCase):
@@ -68,6 +73,8 @@ class Lag(LagTestCase):
         self.wait_for_cut(mirror, "unrelated", [2])
         self.until("the group offset", lambda: committed(destination, "billing") == [1])
         self.assertEqual(mirror.cut("debit"), [2])
+        # The other producer may have written its first transaction to an offline partition.
+        self.assertRegex(mirror.error_of("--stop", "--topics", "unrelated"), "Unverified: .* could not be read")
 
     def test_a_failover_keeps_plain_records_and_needs_a_choice_for_old_transactions(self):
         source, destination = self.cluster(0), self.cluster(1)
@@ -98,18 +105,54 @@ class Lag(LagTestCase):
         self.assertEqual(kept, [[], [b"committed"], [b"a", b"b", b"c"]])
 
 
-class SlowLink(LagTestCase):
-    def test_a_producer_that_commits_within_one_round_trip_gets_exact_cuts(self):
-        link, proxy = PORT_BASE + 50, PORT_BASE + 51
+class CountingProxy(TCPProxy):
+    byte_count = 0
+
+    async def send(self, data, writer, sent):
+        self.byte_count += len(data)
+        writer.write(data)
+        await writer.drain()
+
+
+class Link(LagTestCase):
+    def source_behind_proxy(self):
         plain = f"PLAINTEXT://127.0.0.1:{PORT_BASE}"
-        source = self.cluster(
+        return self.cluster(
             0,
-            listeners=f"{plain},CONTROLLER://127.0.0.1:{PORT_BASE + 101},LINK://127.0.0.1:{link}",
-            advertised_listeners=f"{plain},LINK://127.0.0.1:{proxy}",
+            listeners=f"{plain},CONTROLLER://127.0.0.1:{PORT_BASE + 101},LINK://127.0.0.1:{LINK_PORT}",
+            advertised_listeners=f"{plain},LINK://127.0.0.1:{PROXY_PORT}",
             listener_security_protocol_map="PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,LINK:PLAINTEXT",
         )
-        destination = self.cluster(1)
-        self.addCleanup(LatencyProxy({proxy: link}, 0.1).stop)
+
+    def test_an_idle_mirror_exchanges_little_data_and_still_follows_the_source(self):
+        source, destination = self.source_behind_proxy(), self.cluster(1)
+        proxy = CountingProxy({PROXY_PORT: LINK_PORT})
+        self.addCleanup(proxy.stop)
+        source.create_topic("wide", 200)
+        commit(source, ["billing"], "wide", [0])
+        settings = {"bootstrap_servers": f"127.0.0.1:{PROXY_PORT}", "mirror_metadata_refresh_interval_ms": 5000}
+        mirror = self.start_mirror(source, destination, "wide.*", **settings)
+        self.wait_for_cut(mirror, "wide", [0] * 200)
+
+        def is_quiet_while_the_cut_advances():
+            before, cut_time = proxy.byte_count, mirror.topic("wide")["cutTimeMs"]
+            self.until("a later cut", lambda: mirror.topic("wide")["cutTimeMs"] > cut_time + 2000)
+            # One search for a cut takes about 50 kB, and one full fetch takes 14 kB.
+            return proxy.byte_count - before < 40_000
+
+        self.until("little traffic", is_quiet_while_the_cut_advances)
+        write(source, "wide", "ab")
+        self.wait_for_cut(mirror, "wide", [2] + [0] * 199)
+        commit(source, ["billing"], "wide", [2])
+        self.until("the group offset", lambda: committed(destination, "billing") == [2])
+        delete_records(source, "wide", 1)
+        self.until("the deletion", lambda: len(read(destination, "wide")) == 1)
+        source.create_topic("wide-later", 1)
+        self.wait_for_cut(mirror, "wide-later", [0])
+
+    def test_a_producer_that_commits_within_one_round_trip_gets_exact_cuts(self):
+        source, destination = self.source_behind_proxy(), self.cluster(1)
+        self.addCleanup(LatencyProxy({PROXY_PORT: LINK_PORT}, 0.1).stop)
         source.create_topic("payments", 2)
         producer, is_stopped = self.transactional_producer(source), threading.Event()
 
@@ -121,7 +164,7 @@ class SlowLink(LagTestCase):
         thread.start()
         self.addCleanup(thread.join, LIMIT)
         self.addCleanup(is_stopped.set)
-        mirror = self.start_mirror(source, destination, "payments", bootstrap_servers=f"127.0.0.1:{proxy}")
+        mirror = self.start_mirror(source, destination, "payments", bootstrap_servers=f"127.0.0.1:{PROXY_PORT}")
         self.until("a cut", lambda: min(mirror.cut("payments") or [0]) >= 100)
         mirror.tool("--stop", "--topics", "payments", "--exact")
         first, second = ([record[2] for record in read(destination, "payments", index)] for index in (0, 1))

@@ -1,5 +1,6 @@
 """The commands that change the direction of a mirror, and the topics that both clusters create."""
 
+import re
 import shlex
 
 from confluent_kafka import Producer
@@ -70,6 +71,65 @@ class Ownership(MirrorTestCase):
         (command,) = (line for line in preview.splitlines() if "martlet configs" in line)
         run(*shlex.split(command)[1:])
         self.until("the former configs", lambda: self.admin(self.source, *describe) == before)
+        self.until("the warning", lambda: "Both clusters accept writes" in str(mirror.describe()["warnings"]))
+
+    def test_a_failback_needs_consent_for_records_that_were_written_while_the_fence_was_removed(self):
+        self.source.create_topic("unfenced", 1)
+        write(self.source, "unfenced", "a")
+        self.mirror("unfenced").tool("--switch", "--topics", "unfenced")
+        alter = "configs", "--alter", "--topic", "unfenced", "--add-config"
+        self.admin(self.source, *alter, "max.message.bytes=1000")
+        self.until("a write", lambda: write(self.source, "unfenced", "x") is None)
+        self.admin(self.source, *alter, "max.message.bytes=78")
+        self.until("the fence", lambda: write(self.source, "unfenced", "x") is not None)
+        back = Mirror(self.destination, self.source).create()
+        self.assertRegex(back.error_of("--start", "--topics", "unfenced"), "records from offset 1 on.*--yes")
+        back.tool("--stop", "--topics", "unfenced")
+        self.assertEqual(self.values(self.source, "unfenced")[:2], b"ax")
+
+    def test_a_topic_that_a_failback_leaves_behind_prevents_a_switch_and_fails_the_failover(self):
+        self.source.create_topic("bank-debit", 1)
+        mirror = self.mirror("bank-.*")
+        self.wait_for_cut(mirror, "bank-debit", [0])
+        mirror.tool("--stop", "--topics", "bank-.*")
+        self.source.create_topic("bank-credit", 1)
+        producer = self.open_transaction(self.source, "bank-credit", "half")
+        producer.produce("bank-debit", "half")
+        producer.commit_transaction(LIMIT)
+        back = self.fail_back(self.destination, self.source, "bank-.*")
+        self.wait_for_cut(back, "bank-debit", [0])
+        self.assertIn("bank-credit is selected but not protected", back.error_of("--switch", "--topics", "bank-.*"))
+        self.assertIn("bank-credit was selected but not protected", back.error_of("--stop", "--topics", "bank-.*"))
+
+    def test_a_command_that_cannot_reach_the_source_changes_nothing(self):
+        with new_cluster(2) as source:
+            source.start(LIMIT)
+            for topic in ("unreachable-copied", "unreachable-stopped"):
+                source.create_topic(topic, 1)
+            mirror = self.start_mirror(source, self.destination, "unreachable-.*")
+            self.addCleanup(mirror.tool, "--stop", "--topics", ".*", check=False)
+            mirror.tool("--stop", "--topics", "unreachable-stopped")
+        for command in ("--start", "--yes"), ("--switch",):
+            self.assertIn("The source is unavailable", mirror.error_of(*command, "--topics", "unreachable-.*"))
+        self.assertEqual([topic["state"] for topic in mirror.describe()["topics"]], ["MIRRORING", "STOPPED"])
+
+    def test_the_description_lists_the_users_quotas_and_groups_that_a_failover_would_lack(self):
+        def add_user(cluster):
+            for config in "SCRAM-SHA-256=[password=secret]", "producer_byte_rate=1000000":
+                self.admin(cluster, "configs", "--alter", "--user", "ann", "--add-config", config)
+
+        def warnings():
+            return " ".join(mirror.describe()["warnings"])
+
+        self.source.create_topic("lacking", 1)
+        add_user(self.source)
+        commit(self.source, ["included", "left-out"], "lacking", [0])
+        mirror = self.start_mirror(self.source, self.destination, "lacking", mirror_groups_exclude="left-.*")
+        self.addCleanup(mirror.tool, "--stop", "--topics", ".*", check=False)
+        for text in "lacks their credentials: ann.", "quotas of user=ann.", "not copied: left-out.":
+            self.until(text, lambda text=text: text in warnings())
+        add_user(self.destination)
+        self.until("the end of the user's warnings", lambda: not re.search(r"\bann\b", warnings()))
 
     def test_an_empty_topic_is_adopted_and_a_topic_with_other_data_fails_the_failover(self):
         mirror = self.mirror("both-.*")

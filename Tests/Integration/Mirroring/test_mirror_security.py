@@ -55,13 +55,16 @@ class Security(MirrorTestCase):
             allow(source, "ann", operation, "--topic", "orders")
         mirror.tool("--start", "--topics", "orders")
         self.wait_for_cut(mirror, "orders", [2])
-        self.until("the warnings", lambda: len(mirror.describe()["warnings"]) == 2)
-        self.assertRegex(str(mirror.describe()["warnings"]), "ACLs are not copied.*at-least-once")
+        self.until("the warnings", lambda: len(mirror.describe()["warnings"]) == 4)
+        self.assertRegex(
+            str(mirror.describe()["warnings"]), "ACLs are not copied.*users can log.*quotas.*at-least-once"
+        )
 
         allow(source, "ann", "Describe", "--cluster")
         for user in ("carol", "bob"):
             allow(source, user, "Read", "--topic", "orders")
         self.until("the new ACL", lambda: "User:bob" in as_admin(destination, "acls", "--list"))
+        self.until("the user without credentials", lambda: "carol" in str(mirror.describe()["warnings"]))
         allow(source, "bob", "Read", "--topic", "orders", action="--remove")
         self.until("the removal of the ACL", lambda: "User:bob" not in as_admin(destination, "acls", "--list"))
         denial = "--deny-principal", "User:erin", "--operation", "Read", "--resource-pattern-type", "prefixed"

@@ -126,6 +126,12 @@ class Mirrors(RemedyCase):
         self.follow("mirror it again")
         self.wait_for_cut(len(RECORDS) + 1)
 
+    @ends("mirror-fence")
+    def test_a_topic_that_a_lost_destination_has_made_read_only_is_made_writable_again(self):
+        self.create("fenced", "1", "max.message.bytes=78", "compression.type=gzip")
+        self.follow("make each topic writable")
+        self.write("fenced")
+
     @ends("mirror-paused")
     def test_a_paused_topic_is_resumed(self):
         self.mirror.tool("--pause", "--topics", self.topic)

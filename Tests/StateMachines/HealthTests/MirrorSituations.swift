@@ -21,6 +21,9 @@ extension Situation {
             $0.addMirror(.stopped)
             $0[node: 2].mirrors[0].progress?.divergedTopics = ["t"]
         },
+        Situation("a topic that a switch has made read-only", "warning mirror-fence") {
+            $0[node: 2].fencedTopics = ["t"]
+        },
         Situation("a mirror with a problem", "warning mirror-stalled") {
             $0.addMirror(problems: ["x"])
         },

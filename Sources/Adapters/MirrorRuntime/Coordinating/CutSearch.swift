@@ -110,8 +110,12 @@ final class CutSearch {
         OverlappingSweepReader(of: partitions, in: topology, for: coordinator).run {
             [self] readings, failure in
             var attempt = attempt
-            for sweep in readings.orderedSweeps(shortestRoundTrip: coordinator.roundTrips.shortest)
-            {
+            let roundTrip = coordinator.roundTrips.shortest
+            // A single broker executes the requests of one connection in order.
+            attempt.assumesLinkDelay =
+                topology.brokers.count > 1
+                && readings.assumesLinkDelay(shortestRoundTrip: roundTrip)
+            for sweep in readings.orderedSweeps(shortestRoundTrip: roundTrip) {
                 attempt.receive(sweep: sweep.highWatermarks, settled: sweep.settled)
             }
             sourceFailure = sourceFailure ?? failure

@@ -20,7 +20,11 @@ extension MirrorCoordinator {
         then: @escaping (BackupError?) -> Void
     ) {
         let copying = planner.mirror.topics.filter(\.state.phase.isCopying)
-        guard !copying.isEmpty else { return then(nil) }
+        idleSource = nil
+        guard !copying.isEmpty else {
+            recordIdleSource(at: MirrorCut(), planner, in: topology)
+            return then(nil)
+        }
         let sourceTopics = SourceTopic.all(in: topology)
         if let topic = copying.first(where: { topic in
             let found = sourceTopics[topic.name]
@@ -39,7 +43,15 @@ extension MirrorCoordinator {
                     guard !hasChanged else { return repeatRound() }
                     CutSearch(for: self, planner, in: topology, reports: reports).run { [self] in
                         guard let outcome = $0.value else { return finish($0.error) }
-                        store(outcome.cut, planner) { finish($0 ?? outcome.problem) }
+                        following.clients.recordGroups(of: outcome.cut, settings: settings)
+                        following.clients.deniedGroups = reader.isReading ? [] : source.deniedGroups
+                        store(outcome.cut, planner) { [self] in
+                            let error = $0 ?? outcome.problem
+                            if error == nil {
+                                recordIdleSource(at: outcome.cut, planner, in: topology)
+                            }
+                            finish(error)
+                        }
                     }
                 }
             }
@@ -74,7 +86,7 @@ extension MirrorCoordinator {
         }
     }
 
-    private func store(
+    func store(
         _ cut: MirrorCut, _ planner: MirrorPlanner, then: @escaping (BackupError?) -> Void
     ) {
         let switching = planner.mirror.topics.filter { $0.state.phase == .switching }
@@ -111,11 +123,33 @@ extension MirrorCoordinator {
 
     // MARK: Switches
 
-    /// Makes the source's topics read-only, and reads their log end offsets once they have been quiet for long enough.
+    /// Waits for the open transactions, makes the source's topics read-only, and reads their log end offsets once the
+    /// topics have been quiet for long enough. Each round performs the steps that are possible at present.
     private func prepareSwitch(
         of topics: [MirroredTopic], in topology: ClusterTopology, then: @escaping () -> Void
     ) {
         guard !topics.isEmpty else { return then() }
+        let fenced = topics.filter { !$0.state.areProducersStopped }
+        let partitions = switchProgress.undrainedPartitions(of: fenced)
+        source.offsets(.latest, of: partitions, in: topology) { [self] ends in
+            source.offsets(.latest, of: partitions, in: topology, isReadCommitted: true) {
+                [self] stable in
+                switchProgress.receive(highWatermarks: ends.values, stableOffsets: stable.values)
+                guard let partition = switchProgress.undrainedPartitions(of: fenced).first else {
+                    return fenceAndReadLogEnds(of: topics, in: topology, then: then)
+                }
+                switchProgress.receive(isFenced: false, now: loop.now)
+                fenceProblem =
+                    (ends.failure ?? stable.failure)?.description
+                    ?? "The switch waits for an open transaction in \(partition) before it blocks the producers."
+                then()
+            }
+        }
+    }
+
+    private func fenceAndReadLogEnds(
+        of topics: [MirroredTopic], in topology: ClusterTopology, then: @escaping () -> Void
+    ) {
         fence(topics.filter { !$0.state.areProducersStopped }.map(\.name), in: topology) {
             [self] isFenced, problem in
             switchProgress.receive(isFenced: isFenced, now: loop.now)
@@ -136,7 +170,7 @@ extension MirrorCoordinator {
         _ topics: [Identifier], in topology: ClusterTopology,
         then: @escaping (_ isFenced: Bool, _ problem: String?) -> Void
     ) {
-        let keys = SourceTopicConfigs.fence.keys.sorted()
+        let keys = MirroredTopicState.fence.keys.sorted()
         source.gather(
             topology.brokers, { source.configs(of: topics, keys: keys, from: .node($0), then: $1) }
         ) {

@@ -12,12 +12,13 @@ internal import ServerCore
 extension MirrorCoordinator {
     private static let comparisonInterval = Duration.seconds(5)
 
-    /// Schedules the next comparison. A comparison that fails keeps the previous result, and reports nothing, because a
-    /// former source is usually unreachable.
+    /// Schedules the next comparison. A comparison that fails is not reported, because a former source is usually
+    /// unreachable. The topics that have diverged remain diverged in that case.
     func watchFormerSource() {
         schedule(after: Self.comparisonInterval) { coordinator in
-            coordinator.findDivergedTopics {
-                if let found = $0 { coordinator.comparedDivergence = found }
+            coordinator.compareWithFormerSource {
+                coordinator.formerSource.writable = []
+                if let found = $0 { coordinator.formerSource = found }
                 coordinator.watchFormerSource()
             }
         }
@@ -25,9 +26,11 @@ extension MirrorCoordinator {
 
     /// The topics that are still writable in this cluster, and whose former source had records beyond the cut at the
     /// latest comparison.
-    var divergedTopics: [Identifier] {
+    var divergedTopics: [Identifier] { stoppedTopics(among: formerSource.diverged) }
+
+    private func stoppedTopics(among names: [Identifier]) -> [Identifier] {
         let image = manager.context.image
-        return comparedDivergence.filter {
+        return names.filter {
             image.topicID(named: $0).flatMap(image.mirroredTopic)?.state.phase == .stopped
         }
     }
@@ -39,23 +42,31 @@ extension MirrorCoordinator {
         }
     }
 
-    private func findDivergedTopics(then: @escaping ([Identifier]?) -> Void) {
+    var writableSourceWarning: String? {
+        stoppedTopics(among: formerSource.writable).first.map {
+            "Both clusters accept writes to topic \($0), although the former source has taken no write since the "
+                + "failover. Keep the producers away from one cluster, and start the mirror on that cluster."
+        }
+    }
+
+    private func compareWithFormerSource(
+        then: @escaping (MirrorPlanner.FormerSourceTopics?) -> Void
+    ) {
         guard let planner = currentPlanner() else { return then(nil) }
         let stopped = planner.mirror.topics.filter { $0.state.phase == .stopped }.map(\.name)
-        guard !stopped.isEmpty else { return then([]) }
+        guard !stopped.isEmpty else { return then(.init()) }
         source.topology(ofCluster: planner.mirror.definition.sourceClusterID) { [self] result in
             guard let topology = result.value else { return then(nil) }
             let names = stopped.filter { topology.partitions[TopicPartition($0, 0)] != nil }
-            let keys = SourceTopicConfigs.fence.keys.sorted()
+            let keys = MirroredTopicState.fence.keys.sorted()
             source.configs(of: names, keys: keys, includesState: true) { [self] found in
                 guard let configs = found.value?.configs else { return then(nil) }
                 source.candidates(configs, comparing: Set(names), in: topology) { [self] in
                     guard let candidates = $0.value else { return then(nil) }
                     manager.queryProgress(ClusterMirrorQuery(mirrorName: name)) { progress in
-                        let diverged = Result {
-                            try candidates.filter { try planner.hasDiverged(from: $0, progress) }
-                        }
-                        then(diverged.value?.map(\.name))
+                        then(
+                            Result { try planner.compare(withFormerSource: candidates, progress) }
+                                .value)
                     }
                 }
             }

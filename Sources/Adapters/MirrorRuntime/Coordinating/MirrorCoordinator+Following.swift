@@ -27,16 +27,17 @@ extension MirrorCoordinator {
         var warnings: [String] = []
         /// True if the source denies DESCRIBE on `__consumer_offsets`, and therefore omits it from its metadata.
         var isOffsetsTopicHidden = false
+        var clients = SourceClients()
 
         /// The messages that the coordinator reports. A refresh collects its messages over several requests, so the
         /// earlier messages remain until the refresh is complete.
         var reported: (problems: [String], warnings: [String]) = ([], [])
 
-        mutating func reportMessages() {
+        mutating func reportMessages(_ planner: MirrorPlanner) {
             let refusals = refusedTopics.sorted { $0.key < $1.key }.map {
                 "Topic \($0.key) is not mirrored. \($0.value)"
             }
-            reported = (refreshProblems + refusals, warnings)
+            reported = (refreshProblems + refusals, warnings + planner.warnings(about: clients))
         }
     }
 
@@ -50,7 +51,7 @@ extension MirrorCoordinator {
     ) {
         copyChanges(of: topology, planner) { [self] result in
             if result.error == nil {
-                following.reportMessages()
+                following.reportMessages(planner)
             } else {
                 // The next round repeats an interrupted refresh, so that a switch cannot finish without its changes.
                 (following.refreshTime, following.configChanges) = (.zero, [:])
@@ -59,13 +60,19 @@ extension MirrorCoordinator {
         }
     }
 
+    /// Returns true if the next round must compare the configs and the ACLs.
+    func isRefreshDue(_ planner: MirrorPlanner) -> Bool {
+        let delay = idleSource?.refreshDelay(settings) ?? .zero
+        return loop.now >= following.refreshTime + delay
+            || planner.mirror.topics.map(\.state.phase) != following.phases
+    }
+
     private func copyChanges(
         of topology: ClusterTopology, _ planner: MirrorPlanner,
         then: @escaping SourceCluster.Completion<Bool>
     ) {
         let topics = SourceTopic.all(in: topology)
-        let phases = planner.mirror.topics.map(\.state.phase)
-        let isDue = loop.now >= following.refreshTime || phases != following.phases
+        let isDue = isRefreshDue(planner)
         let missing = planner.missingTopics(among: topics)
         let new = Array(
             missing.filter { isDue || following.refusedTopics[$0] == nil }.prefix(Self.newTopicsMax)
@@ -169,7 +176,8 @@ extension MirrorCoordinator {
             refreshTime: loop.now + settings.refreshInterval,
             phases: planner.mirror.topics.map(\.state.phase),
             refreshProblems: [found.problem].compactMap { $0 },
-            isOffsetsTopicHidden: following.isOffsetsTopicHidden, reported: following.reported)
+            isOffsetsTopicHidden: following.isOffsetsTopicHidden, clients: following.clients,
+            reported: following.reported)
         following.refreshProblems += planner.problems(withFencesOf: found.configs)
         let mirrored = Set(planner.mirror.topics.map(\.name))
         for (name, configs) in found.configs.sorted(by: { $0.key < $1.key }) {
@@ -206,8 +214,8 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Checks whether the source hides its group offsets, and compares the ACLs. `then` receives the change of the
-    /// ACLs.
+    /// Lists the source's clients, checks whether the source hides its group offsets, and compares the ACLs. `then`
+    /// receives the change of the ACLs.
     private func refreshPermissions(
         isDue: Bool, _ topology: ClusterTopology, _ configs: [Identifier: SourceTopicConfigs],
         _ planner: MirrorPlanner,
@@ -216,10 +224,16 @@ extension MirrorCoordinator {
         guard isDue, planner.mirror.topics.contains(where: \.state.phase.isCopying) else {
             return then(nil)
         }
+        readClients(in: topology) { [self] in
+            checkOffsetsTopic(in: topology) { [self] in compareAcls(configs, planner, then: then) }
+        }
+    }
+
+    private func checkOffsetsTopic(in topology: ClusterTopology, then: @escaping () -> Void) {
         let offsets = TopicSelection.offsetsTopic
         guard topology.partitions[TopicPartition(offsets, 0)] == nil else {
             following.isOffsetsTopicHidden = false
-            return compareAcls(configs, planner, then: then)
+            return then()
         }
         source.admin.metadata(of: [offsets]) { [self] result in
             if let metadata = result.value {
@@ -229,7 +243,7 @@ extension MirrorCoordinator {
                     following.isOffsetsTopicHidden = false
                 }
             }
-            compareAcls(configs, planner, then: then)
+            then()
         }
     }
 
@@ -243,6 +257,8 @@ extension MirrorCoordinator {
             guard let acls = (result.value ?? nil).map(planner.relevantAcls) else {
                 return then(nil)
             }
+            following.clients.principals = Set(
+                acls.filter { $0.binding?.permission == .allow }.map(\.principal))
             guard manager.context.authorizer == nil else {
                 following.warnings += MirrorPlanner.omittedAcls(among: acls).prefix(3).map {
                     "The mirror does not copy \($0.codes), because that ACL has an unknown code."

@@ -24,7 +24,11 @@ extension MirrorCoordinator {
         // The finding `mirror-diverged` reports a divergence, so the list of problems omits it.
         described.problems.removeAll { $0 == divergenceProblem }
         // After a complete failover, the problems of the coordinator's last round no longer matter.
-        if planner.isFinished { (described.problems, described.warnings) = ([], []) }
+        if planner.isFinished {
+            (described.problems, described.warnings) = (
+                [], [writableSourceWarning].compactMap { $0 }
+            )
+        }
         var result = MirrorObservation.Progress(
             described, sourceFailure: planner.isFinished ? nil : sourceProblem)
         result.divergedTopics = divergedTopics

@@ -39,8 +39,10 @@ final class MirrorCoordinator {
     /// The IDs of the source's topics in the latest round that went on to search for a cut. When the mirror discovers a
     /// topic, the topic counts as newer than the newest cut only if this set lacks its ID.
     var knownTopicIDs: Set<TopicID> = []
-    /// The result of the latest comparison with the former source. See `divergedTopics`.
-    var comparedDivergence: [Identifier] = []
+    /// The result of the latest comparison with the former source.
+    var formerSource = MirrorPlanner.FormerSourceTopics()
+    /// The state of the source at the newest cut, or nil if the source may have changed since that cut.
+    var idleSource: IdleSource?
     var switchProgress = SwitchProgress()
     /// The earliest time at which a round without a cut advances the log start offsets, or nil while cuts succeed.
     var logStartTime: Instant?
@@ -109,7 +111,8 @@ final class MirrorCoordinator {
         }
         if let divergenceProblem { problems.append(divergenceProblem) }
         report.problems += problems.map { $0.truncated(toBytes: 2_000) }
-        report.warnings += following.reported.warnings.map { $0.truncated(toBytes: 2_000) }
+        let warnings = [writableSourceWarning].compactMap { $0 } + following.reported.warnings
+        report.warnings += warnings.map { $0.truncated(toBytes: 2_000) }
     }
 
     /// Returns the planner for this broker's metadata, or nil until that metadata has the coordinator's latest change.
@@ -177,7 +180,8 @@ final class MirrorCoordinator {
                         "The state of the share groups is not updated yet. Check __share_group_state in this cluster."
                 }
             }
-            guard let change = planner.advance(progress) else { return next() }
+            let expired = planner.cancelExpiredSwitches(now: loop.wallTime)
+            guard let change = expired ?? planner.advance(progress) else { return next() }
             submit(change) { [self] result in
                 if result.error == nil { logPhases(of: change) }
                 schedule(after: Self.busyInterval) { $0.advance() }
@@ -220,7 +224,21 @@ final class MirrorCoordinator {
         guard let planner = currentPlanner() else {
             return schedule(after: Self.busyInterval) { $0.runRound() }
         }
-        let (mirror, start) = (planner.mirror, loop.now)
+        let start = loop.now
+        renewCutIfIdle(planner) { [self] in
+            guard let current = currentPlanner() else { return repeatRound() }
+            if let idleSource, loop.now < idleSource.metadataTime, !isRefreshDue(current),
+                current.topicsToUnfence.isEmpty
+            {
+                return finishRound(from: start, nil)
+            }
+            readSource(current, roundStart: start)
+        }
+    }
+
+    /// Runs the part of a round that sends requests to the source.
+    private func readSource(_ planner: MirrorPlanner, roundStart start: Instant) {
+        let mirror = planner.mirror
         let needsSource = mirror.topics.contains {
             $0.state.phase.isCopying || $0.state.phase == .logAlignment
         }
@@ -230,7 +248,7 @@ final class MirrorCoordinator {
         let mustUnfence = !planner.topicsToUnfence.isEmpty
         guard needsSource || mustUnfence || !mirror.definition.includedTopics.isEmpty else {
             (roundFailure, sourceFailure, following) = (nil, nil, Following())
-            history = CutHistory()
+            (history, idleSource) = (CutHistory(), nil)
             reader.follow(nil)
             return schedule(after: Self.idleInterval) { $0.runRound() }
         }
@@ -256,7 +274,10 @@ final class MirrorCoordinator {
                 case .success(true): repeatRound()
                 case .success(false):
                     knownTopicIDs = Set(topology.partitions.values.map(\.topicID))
-                    takeCut(in: topology, planner) { [self] in finishRound(from: start, $0) }
+                    pollIdleSource(topology) { [self] isUnchanged in
+                        guard !isUnchanged else { return finishRound(from: start, nil) }
+                        takeCut(in: topology, planner) { [self] in finishRound(from: start, $0) }
+                    }
                 }
             }
         }
@@ -270,6 +291,7 @@ final class MirrorCoordinator {
         roundFailure = error.map { ($0.description, roundFailure?.since ?? start) }
         var delay = max(start + settings.cutInterval - loop.now, Self.busyInterval)
         if let roundFailure {
+            idleSource = nil
             source.changeTopologySource()
             // Retry sooner after the first failures, because most failures last only as long as a leader change.
             delay = min(

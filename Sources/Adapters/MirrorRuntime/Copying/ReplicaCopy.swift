@@ -280,6 +280,7 @@ final class ReplicaCopy: CopyTarget {
         guard !isAligning else { return completeAlignment(&report) }
         copy.forgetRuns(endingBelow: Offset(partition.mirror?.cut.endOffset ?? 0))
         report.sourceEndOffset = copy.sourceEnd?.rawValue ?? -1
+        report.sourceStartOffset = copy.sourceStart.rawValue
         report.lagMs = max(0, (partition.context.loop.wallTime - copy.caughtUpTime).inMilliseconds)
         (report.generation, report.isLagMeasured) = (copy.generation ?? -1, copy.isLagMeasured)
         report.maxProducerID = max(report.maxProducerID, copy.maxProducerID.rawValue)
@@ -297,6 +298,16 @@ final class ReplicaCopy: CopyTarget {
                 + "\(expectedEnd.rawValue - 1), because one cluster has lost or rewritten records. Cancel the "
                 + "command with --stop, which keeps these records. To set them aside, then repeat --start "
                 + "with --yes."
+            return report.isFailed = true
+        }
+        // The topic was writable when the command counted its records, and the command assumes that the source of a
+        // switch has received only transaction markers.
+        let ownStart = max(Offset(mirror.cut.ownRecordsOffset), partition.log.logStartOffset)
+        guard mirror.topic.isConfirmed || partition.hasOnlyMarkers(from: ownStart) else {
+            report.problem =
+                "This cluster has records from offset \(ownStart.rawValue) on that the source lacks, and that "
+                + "the mirror had not counted. Cancel the copy with --stop, which keeps these records. To set "
+                + "them aside, then run --start with --yes."
             return report.isFailed = true
         }
         if partition.settings.tiering != nil, let remoteLogs = partition.replicaManager.remoteLogs {

@@ -40,6 +40,7 @@ final class SourceFetcher {
     private final class Leader {
         /// The leader's partitions. The first partition has priority if the response cannot hold all records.
         var targets: [any CopyTarget] = []
+        let session = SourceFetchSession()
         var isFetching = false
         var overdueTime = Instant.zero
         var nextFetchTime = Instant.zero
@@ -59,7 +60,10 @@ final class SourceFetcher {
     private static let smallResponseBytes = 256 << 10
     private static let retryBackoff = Duration.milliseconds(200)
     private static let overdueInterval = Duration.seconds(1)
-    private static let refreshInterval = Duration.seconds(10)
+    /// The range of the time between two Metadata requests while all fetches succeed. Within that range, the time grows
+    /// with the size of the response.
+    private static let refreshIntervals = Duration.seconds(10)...Duration.seconds(60)
+    private static let refreshIntervalPerPartition = Duration.milliseconds(60)
     /// The longest time for which the source delays an empty response.
     private static let fetchWait = Duration.milliseconds(500)
 
@@ -128,7 +132,10 @@ final class SourceFetcher {
     private func finishRefresh(_ error: BackupError?) {
         problem = error?.description
         let isCurrent = refreshedCount == invalidationCount
-        let delay = error != nil ? Self.retryBackoff : isCurrent ? Self.refreshInterval : .zero
+        let scaled = Self.refreshIntervalPerPartition * source.listedPartitionCount
+        let interval = min(
+            max(scaled, Self.refreshIntervals.lowerBound), Self.refreshIntervals.upperBound)
+        let delay = error != nil ? Self.retryBackoff : isCurrent ? interval : .zero
         refreshTime = loop.now + delay
         groupByLeader()
         schedulePoll(at: loop.now)
@@ -239,7 +246,7 @@ final class SourceFetcher {
         source.fetchPartitions(
             fetches.map(\.request), in: topology,
             bytesMax: min(limit ?? .max, Self.responseBytesMax),
-            waitsForRecords: mayWait, for: Self.fetchWait
+            waitsForRecords: mayWait, for: Self.fetchWait, session: leader.session
         ) { [self] results in
             guard !isClosed else { return }
             _ = noteNewConnections()

@@ -104,9 +104,9 @@ extension SourceCluster {
         }
     }
 
-    /// Makes source topics read-only by setting `SourceTopicConfigs.fence`. `then` receives nil on success.
+    /// Makes source topics read-only by setting `MirroredTopicState.fence`. `then` receives nil on success.
     func fence(_ topics: [Identifier], validateOnly: Bool, then: @escaping (ClientError?) -> Void) {
-        let configs = SourceTopicConfigs.fence.sorted { $0.key < $1.key }.map {
+        let configs = MirroredTopicState.fence.sorted { $0.key < $1.key }.map {
             MirroredTopicState.ReplacedConfig(name: $0.key, value: $0.value)
         }
         alterConfigs(topics.map { ($0, configs) }, validateOnly: validateOnly, then: then)

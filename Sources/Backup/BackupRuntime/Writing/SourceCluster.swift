@@ -37,7 +37,9 @@ package final class SourceCluster {
     let selection: TopicSelection
     let loop: any EventLoop
     /// The groups whose offsets the last call of `groupOffsets(in:then:)` was not allowed to read.
-    var deniedGroups: Set<Identifier> = []
+    package internal(set) var deniedGroups: Set<Identifier> = []
+    /// The number of partitions in the last metadata, including the partitions of topics that are not observed.
+    package private(set) var listedPartitionCount = 0
     /// The time after which a restore point no longer waits for a broker that does not respond.
     private let failureTimeout: Duration
     /// For each broker whose last request has failed, the time of the first failure since the broker last responded.
@@ -149,8 +151,9 @@ package final class SourceCluster {
     private func topology(of metadata: ClusterMetadata) throws(ClientError) -> ClusterTopology {
         var partitions: [TopicPartition: ClusterTopology.Partition] = [:]
         let known = isObserved
-        isObserved = [:]
+        (isObserved, listedPartitionCount) = ([:], 0)
         for name in metadata.topics.keys.sorted() {
+            listedPartitionCount += metadata.topic(name).value?.partitions.count ?? 0
             isObserved[name] = known[name] ?? selection.isObserved(name)
             guard isObserved[name] == true else { continue }
             let topic = try metadata.topic(name).get()
@@ -187,9 +190,11 @@ package final class SourceCluster {
     ///
     /// - Parameter replicaID: The request's replica ID. With -1, as a consumer sends it, `latest` returns the high
     ///   watermark. With any broker ID, `latest` returns the log end offset.
+    /// - Parameter isReadCommitted: True if `latest` must return the last stable offset.
     package func offsets(
         _ spec: OffsetSpec, of partitions: [TopicPartition], in topology: ClusterTopology,
-        replicaID: Int32 = -1, then: @escaping (PartitionResults<Offset>) -> Void
+        replicaID: Int32 = -1, isReadCommitted: Bool = false,
+        then: @escaping (PartitionResults<Offset>) -> Void
     ) {
         var results = PartitionResults<Offset>()
         gather(byLeader(partitions, topology) { $0 }) { (group, done: @escaping (Bool) -> Void) in
@@ -203,7 +208,8 @@ package final class SourceCluster {
                             timestamp: spec.wireValue)
                     })
             }
-            let request = ListOffsetsRequest(replicaID: replicaID, topics: topics)
+            let request = ListOffsetsRequest(
+                replicaID: replicaID, isolationLevel: isReadCommitted ? 1 : 0, topics: topics)
             send(request, to: .node(group.leader), versions: 4...7) { result in
                 if let error = result.error {
                     results.fail("Broker \(group.leader.rawValue)", error)
@@ -307,10 +313,11 @@ package final class SourceCluster {
     /// Fetches like `fetch`, but returns each partition's part of the response unchanged.
     ///
     /// - Parameter expectedErrors: The partition-level error codes that are not recorded as the failure of the results.
+    /// - Parameter session: The fetch session with the leader, if all partitions have the same leader.
     package func fetchPartitions(
         _ fetches: [BackupSession.Fetch], in topology: ClusterTopology, bytesMax: Int,
         waitsForRecords: Bool, for wait: Duration = .milliseconds(500),
-        expectedErrors: [ErrorCode] = [],
+        expectedErrors: [ErrorCode] = [], session: SourceFetchSession? = nil,
         then: @escaping (PartitionResults<FetchResponse.PartitionData>) -> Void
     ) {
         var results = PartitionResults<FetchResponse.PartitionData>()
@@ -319,9 +326,10 @@ package final class SourceCluster {
             clamping: min(Self.responseBytesMax, max(1, bytesMax / max(1, groups.count))))
         gather(groups) { (group, done: @escaping (Bool) -> Void) in
             let topics = group.topics.map { Self.fetchTopic($0, topology, limit) }
-            let request = FetchRequest(
+            var request = FetchRequest(
                 maxWaitMs: waitsForRecords ? Int32(clamping: wait.inMilliseconds) : 0,
                 minBytes: waitsForRecords ? 1 : 0, maxBytes: limit, topics: topics)
+            session?.prepare(&request)
             // Version 12 detects truncation, and version 13 identifies topics by ID.
             let versions: ClosedRange<Int16> =
                 topics.contains { $0.topicID.isZero } ? 12...12 : 12...13
@@ -341,6 +349,7 @@ package final class SourceCluster {
                         }
                     }
                 }
+                session?.receive(checked.value, completing: &results.values)
                 done(true)
             }
         } then: { _ in

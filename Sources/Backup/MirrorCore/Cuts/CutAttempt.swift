@@ -34,6 +34,8 @@ package struct CutAttempt {
     private(set) var sweeps: [Sweep] = []
     /// The position in the order of the attempts, which `CutHistory` assigns.
     var number = 0
+    /// True if the order of the readings depends on the assumption of `OverlappingSweeps` about the link's delay.
+    package var assumesLinkDelay = false
 
     package init(
         time: Timestamp, sourcePartitions: Set<TopicPartition>,

@@ -98,6 +98,15 @@ package struct CutHistory {
         for partition in cut.dataEnds.keys { descriptions[partition] = nil }
     }
 
+    /// Records that the stored cuts of all partitions were still current at `time`.
+    package mutating func recordUnchanged(of topics: [MirroredTopic], until time: Timestamp) {
+        let ids = Set(topics.map(\.id))
+        for (key, completion) in completions where ids.contains(key.topicID) {
+            completions[key] = Completion(
+                number: completion.number, time: max(completion.time ?? time, time))
+        }
+    }
+
     /// Records that the request to store `cut` has failed. The controller may still have applied that request.
     package mutating func recordUnconfirmed(_ cut: MirrorCut) {
         for (key, completion) in cut.attempts {

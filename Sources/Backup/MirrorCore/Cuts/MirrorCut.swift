@@ -20,6 +20,8 @@ package struct MirrorCut {
     package var transactionalTopics: Set<Identifier> = []
     /// The topics that transactions connect to `partitions`, but that the new cuts omit.
     package var omittedTopics: Set<Identifier> = []
+    /// The topics whose new cuts cannot be proven to include only whole transactions, with the reasons.
+    package var uncertainties: [Identifier: String] = [:]
     package var maxProducerID: Int64 = -1
     /// The partitions in which a transaction is open at the end of the cut.
     var partitionsWithOpenTransactions: Set<TopicPartition> = []

@@ -56,6 +56,14 @@ package struct OverlappingSweeps {
         steps.append(Step(reading: reading, sent: sent, received: received))
     }
 
+    /// Returns true if `orderedSweeps` may rely on the assumption about the link's delay. The order needs no assumption
+    /// if each response has arrived before the next request was sent.
+    package func assumesLinkDelay(shortestRoundTrip: Duration) -> Bool {
+        let sorted = steps.sorted { $0.sent < $1.sent }
+        return shortestRoundTrip > Self.margin
+            && zip(sorted, sorted.dropFirst()).contains { $0.received > $1.sent }
+    }
+
     /// Returns the readings of the high watermarks that the source has provably executed one after the other. `settled`
     /// has the producers for which no transaction marker was being written, according to a request between the previous
     /// returned reading and this reading.

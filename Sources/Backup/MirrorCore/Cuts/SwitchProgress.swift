@@ -2,7 +2,11 @@ package import Metadata
 package import Model
 internal import InternalRecords
 
-/// The state machine that decides whether a cut has all records of the topics in the phase `switching`.
+/// The state machine that decides when a switch may make the source's topics read-only, and whether a cut has all
+/// records of the topics in the phase `switching`.
+///
+/// The switch first waits for the transactions that were open when it began. Otherwise, one long transaction would
+/// block all producers until that transaction ends.
 ///
 /// A read-only topic still receives transaction markers, because a transactional producer aborts its transaction after
 /// each rejected write and then tries again. The log end offsets of such a topic never stop growing. The last cut must
@@ -22,7 +26,30 @@ package struct SwitchProgress {
     /// For each partition, the lowest log end offset that the source cluster has returned since `quietSince`.
     private var sourceEnds: [TopicPartition: Offset] = [:]
 
+    /// The source's high watermark of each partition when the switch began.
+    private var initialEnds: [TopicPartition: Offset] = [:]
+    /// The partitions in which all transactions that began below `initialEnds` have ended.
+    private var drainedPartitions: Set<TopicPartition> = []
+
     package init() {}
+
+    /// Returns the partitions of `topics` that may still have a transaction that was open when the switch began. The
+    /// caller must not make any topic read-only until this list is empty.
+    package func undrainedPartitions(of topics: [MirroredTopic]) -> [TopicPartition] {
+        topics.flatMap(\.partitionNames).filter { !drainedPartitions.contains($0) }
+    }
+
+    /// Records the source's high watermarks, and the last stable offsets that were read after these high watermarks.
+    package mutating func receive(
+        highWatermarks: [TopicPartition: Offset], stableOffsets: [TopicPartition: Offset]
+    ) {
+        initialEnds.merge(highWatermarks) { min($0, $1) }
+        for (partition, stable) in stableOffsets {
+            if let end = initialEnds[partition], stable >= end {
+                drainedPartitions.insert(partition)
+            }
+        }
+    }
 
     /// Records whether all source brokers have reported the read-only configs of the topics that need these configs.
     package mutating func receive(isFenced: Bool, now: Instant) {

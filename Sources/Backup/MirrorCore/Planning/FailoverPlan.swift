@@ -28,19 +28,34 @@ package struct FailoverPlan {
 
     /// - Parameter progress: The leaders' reports, including their transactions and timestamp spans.
     package init(
-        of selected: [MirroredTopic], in mirror: ClusterMirror, choice: FailoverChoice,
+        of selected: [MirroredTopic], by planner: MirrorPlanner, choice: FailoverChoice,
         progress: MirrorProgress, localTime: Timestamp
     ) {
         self.choice = choice
-        let clock = progress.coordinatorClock(of: mirror, localTime: localTime)
+        let clock = progress.coordinatorClock(of: planner.mirror, localTime: localTime)
+        func time(ofCut state: MirroredTopicState) -> Timestamp? {
+            guard state.hasCut else { return nil }
+            return state.isInCut ? clock.cutTime : Timestamp(state.cutTimeMs)
+        }
+        // The topics that have group offsets, with the times at which these offsets were read.
+        let inputs = planner.mirror.topics.compactMap { topic -> (Identifier, Timestamp)? in
+            let hasGroups = !planner.image.mirroredGroupOffsets(of: topic.id).groups.isEmpty
+            return hasGroups ? time(ofCut: topic.state).map { (topic.name, $0) } : nil
+        }
         for var topic in selected {
             let state = topic.state
             // Until the truncation of a failback has finished, the log has other records than the source.
             if !state.phase.isDetached, state.phase != .logTruncation,
                 !state.partitions.contains(where: \.keepsOwnRecords)
             {
-                let cutTime = state.isInCut ? clock.cutTime : Timestamp(state.cutTimeMs)
-                plan(&topic, progress, cutTime: state.hasCut ? cutTime : nil, now: clock.now)
+                let cutTime = time(ofCut: state)
+                plan(&topic, progress, cutTime: cutTime, now: clock.now)
+                if let cutTime, state.uncertainty.isEmpty {
+                    let copyTime = max(
+                        cutTime, Self.copyTime(of: topic, progress, now: clock.now) ?? .none)
+                    topic.state.uncertainty = Self.uncertainty(
+                        ofOutput: topic.name, copiedUntil: copyTime, inputs: inputs)
+                }
             }
             topics.append(topic)
         }
@@ -92,12 +107,34 @@ package struct FailoverPlan {
             topic.state.partitions[Int(report.index)] = cut
             topic.state.maxProducerID = max(topic.state.maxProducerID, report.maxProducerID)
         }
-        if let cutTime, reports.count == topic.state.partitions.count,
-            reports.allSatisfy(\.isLagMeasured), let lag = reports.map(\.lagMs).max()
-        {
-            topic.state.cutTimeMs = max(cutTime.rawValue, now.rawValue - lag)
-            topic.state.isInCut = false
+        if let cutTime, let copyTime = Self.copyTime(of: topic, progress, now: now) {
+            (topic.state.cutTimeMs, topic.state.isInCut) = (max(cutTime, copyTime).rawValue, false)
         }
+    }
+
+    /// Returns the time up to which a topic's copy has all records of the source, or nil if a leader has not measured
+    /// its lag.
+    private static func copyTime(
+        of topic: MirroredTopic, _ progress: MirrorProgress, now: Timestamp
+    ) -> Timestamp? {
+        guard let reports = progress.all(of: topic.id, count: topic.state.partitions.count),
+            reports.allSatisfy(\.isLagMeasured), let lag = reports.map(\.lagMs).max()
+        else { return nil }
+        return Timestamp(now.rawValue - lag)
+    }
+
+    /// Returns the uncertainty of a topic whose copy ends before the group offsets of another topic were read, or an
+    /// empty string. Without transactions, the mirror cannot see whether the topic has the output of these groups.
+    private static func uncertainty(
+        ofOutput topic: Identifier, copiedUntil copyTime: Timestamp,
+        inputs: [(name: Identifier, time: Timestamp)]
+    ) -> String {
+        guard let input = inputs.first(where: { $0.name != topic && $0.time > copyTime }) else {
+            return ""
+        }
+        return
+            "The copy of topic \(topic) is older than the group offsets of topic \(input.name). If an application "
+            + "reads \(input.name) and writes \(topic), move its group back, or its latest output stays missing."
     }
 
     /// Records what an exact failover would set aside in a topic with transactions.

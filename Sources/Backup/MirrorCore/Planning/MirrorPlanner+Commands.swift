@@ -9,6 +9,9 @@ internal import TextFormats
 extension MirrorPlanner {
     /// The mirror warns of a cut that is older than its newest cut by more than this duration.
     private static let cutTimeDifferenceMax = Duration.seconds(5)
+    /// The time by which the brokers extend the timeout of a switch. A tool that is still running therefore cancels the
+    /// switch first, and can print the cause of the delay.
+    private static let switchGracePeriod = Duration.seconds(5)
 
     /// Returns the mirror's topics that a command selects. Throws if a name or all patterns select no topic.
     package func topics(selectedBy command: ClusterMirrorCommand) throws(MirrorError)
@@ -67,10 +70,12 @@ extension MirrorPlanner {
             + "and a selected topic can be incomplete."
     }
 
-    /// Throws if a `--switch` command selects a topic of the source that the mirror should copy but does not have.
+    /// Throws if a `--switch` command selects a topic of the source that the mirror should copy but does not have, or
+    /// if a failback has left a topic behind in this cluster.
     package func checkSwitch(_ command: ClusterMirrorCommand, sourceTopics: [Identifier])
         throws(MirrorError)
     {
+        if let name = leftoverTopics.first { throw MirrorError(Self.problem(ofLeftover: name)) }
         let patterns = try NamePatterns(command.topics)
         let missing = Set(sourceTopics).subtracting(mirror.topics.map(\.name))
             .filter { patterns.matches($0) && settings.selects(topic: $0) }
@@ -100,8 +105,8 @@ extension MirrorPlanner {
         }
         guard !commands.isEmpty else { return [] }
         return [
-            "The switch makes the source's topics read-only. If the link fails before the switch has finished, "
-                + "cancel the switch with --resume, and then make the topics writable with these commands:"
+            "The switch makes the source's topics read-only. If the switch is cancelled while the link is down, "
+                + "make the topics writable with these commands:"
         ] + commands
     }
 
@@ -150,7 +155,9 @@ extension MirrorPlanner {
     /// Returns the reason why the failover of a topic is incomplete, or an empty string if it is complete.
     private func failure(ofStopping topic: MirroredTopic, _ plan: FailoverPlan) -> String {
         let state = topic.state
-        guard !state.partitions.contains(where: \.keepsOwnRecords) else { return "" }
+        guard !state.partitions.contains(where: \.keepsOwnRecords) else {
+            return state.isBeingAdopted ? "The mirror had not begun to copy the topic." : ""
+        }
         if isLeftBehindInFirstCopy(state) || !state.hasCut && plan.laggingTopics.contains(topic.id)
         {
             return
@@ -160,6 +167,22 @@ extension MirrorPlanner {
         return
             "The topic has failed over at an older cut than the topics to which transactions connect it. "
             + "The transactions after that cut can be incomplete."
+    }
+
+    /// Returns the distinct reasons why the mirror cannot verify the consistency of the cuts of `topics`.
+    package func uncertainties(of topics: [MirroredTopic]) -> [String] {
+        let reasons = topics.flatMap { topic -> [String] in
+            guard let upstream = topic.state.upstreamClusterIDs.first, topic.state.hasTransactions,
+                !topic.state.wasSwitched
+            else { return [topic.state.uncertainty] }
+            return [topic.state.uncertainty, Self.warning(about: topic, mirroredFrom: upstream)]
+        }
+        return Set(reasons).subtracting([""]).sorted()
+    }
+
+    static func warning(about topic: MirroredTopic, mirroredFrom upstream: String) -> String {
+        "The source mirrors topic \(topic.name) from cluster \(upstream), so a cut can contain a part of a "
+            + "transaction."
     }
 
     /// Returns the change that begins a failover.
@@ -189,9 +212,10 @@ extension MirrorPlanner {
     ///
     /// - Parameter fenced: The configs of the source's topics that a switch makes read-only. For any other topic, the
     ///   switch waits until the topic's producers have stopped.
+    /// - Parameter deadline: The time at which a switch times out.
     package func change(
         _ topics: [MirroredTopic], by action: ClusterMirrorAction,
-        fenced: [Identifier: SourceTopicConfigs] = [:]
+        fenced: [Identifier: SourceTopicConfigs] = [:], deadline: Timestamp = Timestamp(0)
     ) throws(MirrorError) -> ClusterMirrorChange {
         var changes: [TopicChange] = []
         let isAllDetached = topics.allSatisfy(\.state.phase.isDetached)
@@ -204,8 +228,10 @@ extension MirrorPlanner {
                     "The command does not apply to topic \(topic.name), which is in the state "
                         + "\(phase.name). \(topic.state.failure)")
             }
-            guard next != phase else { continue }
-            if next == .switching {
+            // Repeating a switch replaces its deadline.
+            guard next != phase || next == .switching else { continue }
+            if next == .switching { topic.state.switchDeadlineMs = deadline.rawValue }
+            if next == .switching, phase != .switching {
                 topic.state.areProducersStopped = fenced[topic.name] == nil
                 if topic.state.replacedConfigs.isEmpty {
                     topic.state.replacedConfigs = fenced[topic.name]?.configsBeforeFence ?? []
@@ -214,6 +240,16 @@ extension MirrorPlanner {
             changes.append(change(topic, to: next))
         }
         return change(changes)
+    }
+
+    /// Returns the change that cancels the switches that have timed out, or nil if no switch has timed out. The
+    /// coordinator then makes the source's topics writable again, even if the operator's tool is no longer running.
+    package func cancelExpiredSwitches(now: Timestamp) -> ClusterMirrorChange? {
+        let expired = mirror.topics.filter {
+            $0.state.phase == .switching
+                && now - Timestamp($0.state.switchDeadlineMs) >= Self.switchGracePeriod
+        }
+        return expired.isEmpty ? nil : change(expired.map { change($0, to: .mirroring) })
     }
 
     /// Returns the phase to which a command moves a topic, or nil if the command is not allowed.

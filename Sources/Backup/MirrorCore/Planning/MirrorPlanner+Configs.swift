@@ -18,7 +18,7 @@ extension MirrorPlanner {
     {
         let present = image.dictionary(of: ConfigResource(.topic, topic))
         var (changes, rejected): ([ClusterMirrorChange.TopicConfig], [String]) = ([], [])
-        let ignored = source.isFenced ? SourceTopicConfigs.fence : [:]
+        let ignored = source.isFenced ? MirroredTopicState.fence : [:]
         for (name, value) in source.values.sorted(by: { $0.key < $1.key })
         where ignored[name] == nil && settings.copies(config: name) {
             do throws(ConfigError) {

@@ -34,6 +34,8 @@ extension MirrorPlanner {
                 (state.hasCut, state.isInCut) = (true, time == newest)
                 if finishesSwitch, state.phase == .switching {
                     (state.phase, state.isInCut, state.wasSwitched) = (.stopping, false, true)
+                    // The last cut of a switch has all records, so it cannot split a transaction.
+                    state.uncertainty = ""
                     detached.append(topic)
                 }
                 if !state.isInCut { state.cutTimeMs = time.rawValue }
@@ -63,6 +65,7 @@ extension MirrorPlanner {
             new.logStartOffset = max(new.logStartOffset, old.logStartOffset)
             new.sharedEndOffset = old.sharedEndOffset
             (state.partitions[index], state.isOmitted) = (new, false)
+            state.uncertainty = cut.uncertainties[topic.name] ?? ""
             if new != old || !state.hasCut {
                 state.maxProducerID = max(state.maxProducerID, cut.maxProducerID)
             }

@@ -54,27 +54,41 @@ extension MirrorPlanner {
                 "The mirror cannot read __consumer_offsets, so group offsets can be older than the cut, "
                     + "and a failover is at-least-once. Grant READ on that topic in the source.")
         }
-        let gaps = [omission(among: mirror.topics), olderCut(among: mirror.topics)].compactMap {
-            $0
-        }
+        let gaps = consistencyWarnings
         warnings += gaps
-        problems += unprotectedTopics.map {
-            "Topic \($0) is selected but not protected, so a failover would lack its records."
-        }
-        if !gaps.isEmpty || !unprotectedTopics.isEmpty { result.isExactlyOnce = false }
+        problems += protectionProblems + topicsToUnfence.prefix(1).map(Self.problem(ofFenced:))
+        if !gaps.isEmpty || !protectionProblems.isEmpty { result.isExactlyOnce = false }
         for (topic, described) in zip(mirror.topics, result.topics) {
             if listsFailures || topic.state.phase != .failed {
                 problems += self.problems(of: topic, described, now: now)
             }
-            if let upstream = topic.state.upstreamClusterIDs.first, !topic.state.phase.isDetached {
-                result.isExactlyOnce = false
-                warnings.append(
-                    "The source mirrors topic \(topic.name) from cluster \(upstream), so a cut can "
-                        + "contain a part of a transaction.")
-            }
         }
         (result.problems, result.warnings) = (Self.condensed(problems), Self.condensed(warnings))
         return result
+    }
+
+    /// The reasons why a failover may not be exact.
+    private var consistencyWarnings: [String] {
+        let active = mirror.topics.filter { !$0.state.phase.isDetached }
+        let chained = active.compactMap { topic in
+            topic.state.upstreamClusterIDs.first.map {
+                Self.warning(about: topic, mirroredFrom: $0)
+            }
+        }
+        return [omission(among: active), olderCut(among: active)].compactMap { $0 } + chained
+            + uncertainties(of: active)
+    }
+
+    /// A problem for each topic that the mirror's patterns select but that the mirror does not copy.
+    private var protectionProblems: [String] {
+        unprotectedTopics.map {
+            "Topic \($0) is selected but not protected, so a failover would lack its records."
+        } + leftoverTopics.map(Self.problem(ofLeftover:))
+    }
+
+    private static func problem(ofFenced topic: MirroredTopic) -> String {
+        "Neither cluster may accept writes to topic \(topic.name), because its switch was cancelled, and the "
+            + "mirror has not restored max.message.bytes and compression.type in the source yet."
     }
 
     private func isOverdue(_ cutTime: Timestamp, at now: Timestamp) -> Bool {

@@ -29,14 +29,13 @@ extension MirrorPlanner {
         package var summary: [String] = []
         /// The reason why the command needs the operator's consent, or nil if the command may proceed.
         package var rejection: String?
-        /// True if a topic fails back after an unplanned failover.
-        package var isFailback = false
+        package var warnings: [String] = []
     }
 
     /// The largest number of unprotected topics that the mirror's definition stores.
     private static let unprotectedTopicsMax = 100
-    /// The largest number of groups in the description of one topic.
-    private static let listedGroupsMax = 10
+    /// The largest number of groups or topics that a message lists.
+    static let listedNamesMax = 10
 
     /// Returns true if a `--start` command must also add the topic of the schema registry to the mirror. Records refer
     /// to their schemas by ID, so they are unreadable without that topic.
@@ -78,13 +77,15 @@ extension MirrorPlanner {
     /// Plans the change that starts to mirror topics, and that adds the command's patterns to the mirror.
     ///
     /// - Parameters:
+    ///   - sourceTopics: The names of all topics of the source.
     ///   - progress: The log end offsets and the groups of the destination's topics that have the candidates' names.
     ///   - defaultReplicationFactor: The destination's `default.replication.factor`.
     package func start(
-        _ candidates: [Candidate], for command: ClusterMirrorCommand, progress: MirrorProgress,
-        defaultReplicationFactor: Int, now: Timestamp
+        _ candidates: [Candidate], for command: ClusterMirrorCommand, sourceTopics: Set<Identifier>,
+        progress: MirrorProgress, defaultReplicationFactor: Int, now: Timestamp
     ) throws(MirrorError) -> StartPlan {
         var (plan, changes): (StartPlan, [TopicChange]) = (StartPlan(), [])
+        var isFailback = false
         for candidate in candidates {
             var state = initialState(of: candidate, now: now)
             guard let existing = image.topic(named: candidate.name) else {
@@ -105,7 +106,7 @@ extension MirrorPlanner {
                 // Check for a cycle through a third cluster first, because the topic must not be deleted in that case.
                 try checkCycle(candidate)
                 try checkIsEmpty(existing, progress)
-                state.phase = .logTruncation
+                state.beginAdoption()
             case .requireConsent(let failover):
                 plan.rejection = plan.rejection ?? Self.rejection(of: candidate.name, failover)
                 fallthrough
@@ -113,9 +114,7 @@ extension MirrorPlanner {
                 try align(&state, of: candidate.name, after: failover, now: now)
                 state.isConfirmed = command.isConfirmed
                 plan.summary.append(describe(failover, of: existing, progress))
-                if failover.promoted == .remote, !failover.state.wasSwitched {
-                    plan.isFailback = true
-                }
+                if failover.promoted == .remote, !failover.state.wasSwitched { isFailback = true }
             }
             changes.append(try adopt(existing, as: candidate, state))
         }
@@ -126,6 +125,23 @@ extension MirrorPlanner {
                 "\(rejection) The flag --yes also sets aside this cluster's writes to topic "
                 + "\(SchemaIDs.topic), unless --exclude names that topic. --dry-run shows their number."
         }
+        var definition = try definition(after: command)
+        let leftovers =
+            isFailback ? try topics(leftOverBy: command, sourceTopics: sourceTopics) : []
+        let added = leftovers.map(\.id.uuid).filter { !definition.leftoverTopicIDs.contains($0) }
+        definition.leftoverTopicIDs += added.prefix(Self.unprotectedTopicsMax)
+        plan.warnings = leftovers.prefix(Self.listedNamesMax).map {
+            Self.problem(ofLeftover: $0.name)
+        }
+        plan.change = change(changes)
+        plan.change.definition = definition.encoded()
+        return plan
+    }
+
+    /// Returns the mirror's definition with the patterns of a `--start` command.
+    private func definition(after command: ClusterMirrorCommand) throws(MirrorError)
+        -> ClusterMirrorDefinition
+    {
         var definition = mirror.definition
         definition.includedTopics += command.topics.filter {
             !mirror.definition.includedTopics.contains($0)
@@ -135,9 +151,11 @@ extension MirrorPlanner {
             remaining + command.excludedTopics.filter { !remaining.contains($0) }
         let updated = try MirrorSettings(definition)
         definition.unprotectedTopics.removeAll { !updated.selects(topic: $0) }
-        plan.change = change(changes)
-        plan.change.definition = definition.encoded()
-        return plan
+        let excluded = try NamePatterns(definition.excludedTopics)
+        definition.leftoverTopicIDs.removeAll { id in
+            image.topic(TopicID(id)).map { excluded.matches($0.name) } ?? true
+        }
+        return definition
     }
 
     /// Returns the change that adds a topic which the mirror's patterns select. The change creates the topic, or adopts
@@ -158,7 +176,7 @@ extension MirrorPlanner {
         }
         try checkOwner(of: existing)
         try checkIsEmpty(existing, progress)
-        state.phase = .logTruncation
+        state.beginAdoption()
         return change([try adopt(existing, as: candidate, state)])
     }
 
@@ -267,27 +285,43 @@ extension MirrorPlanner {
         let state = image.mirroredTopic(topic.id)?.state
         // A topic of this mirror stays as it is, even if its leaders are offline or the source has recreated it.
         guard state?.phase ?? .stopped == .stopped else { return .mirroring(source: .remote) }
-        let configs = image.dictionary(of: ConfigResource(.topic, topic.name))
         return TopicOwnership(
             local: .init(
                 clusterID: clusterID, topicID: topic.id.uuid, mirrorState: state,
                 logEnds: try logEnds(of: topic, progress),
-                isFenced: SourceTopicConfigs.fence.allSatisfy { configs[$0.key] == $0.value }),
+                isFenced: image.isFenced(topic: topic.name)),
             remote: .init(
                 clusterID: mirror.definition.sourceClusterID, topicID: candidate.topic.id.uuid,
                 mirrorState: candidate.configs.mirrorState, logEnds: candidate.logEnds,
                 isFenced: candidate.configs.isFenced))
     }
 
-    /// Returns true if a topic has failed over to this cluster, and its former source has records beyond the cut.
-    /// Throws if a leader of the topic has not reported.
-    package func hasDiverged(from candidate: Candidate, _ progress: MirrorProgress)
-        throws(MirrorError) -> Bool
+    /// The topics that have failed over to this cluster, and that the former source may have changed since.
+    package struct FormerSourceTopics: Equatable {
+        /// The topics whose former source has records beyond the cut.
+        package var diverged: [Identifier] = []
+        /// The topics whose former source accepts writes, but has no record beyond the cut.
+        package var writable: [Identifier] = []
+
+        package init() {}
+    }
+
+    /// Compares the topics that have failed over with their former source. Throws if a leader has not reported.
+    package func compare(withFormerSource candidates: [Candidate], _ progress: MirrorProgress)
+        throws(MirrorError) -> FormerSourceTopics
     {
-        guard let topic = image.topic(named: candidate.name),
-            case .diverged(let failover) = try ownership(of: topic, candidate, progress)
-        else { return false }
-        return failover.promoted == .local
+        var result = FormerSourceTopics()
+        for candidate in candidates {
+            guard let topic = image.topic(named: candidate.name) else { continue }
+            switch try ownership(of: topic, candidate, progress) {
+            case .diverged(let failover) where failover.promoted == .local:
+                result.diverged.append(candidate.name)
+            case .failedOver where !candidate.configs.isFenced:
+                result.writable.append(candidate.name)
+            case .unrelated, .mirroring, .failedOver, .diverged: break
+            }
+        }
+        return result
     }
 
     /// Prepares the state in which the leaders verify the records that both sites have shared since `failover`.
@@ -314,7 +348,8 @@ extension MirrorPlanner {
             state.partitions[index] = .init(
                 endOffset: unlimited, stableOffset: unlimited,
                 committedProducerIDs: isShared ? origin.partitions[index].committedProducerIDs : [],
-                sharedEndOffset: isShared ? failover.sharedEnd(ofPartition: index) : 0)
+                sharedEndOffset: isShared ? failover.sharedEnd(ofPartition: index) : 0,
+                ownRecordsOffset: failover.sharedEnd(ofPartition: index))
         }
     }
 
@@ -336,15 +371,11 @@ extension MirrorPlanner {
     ) -> String {
         let all = progress.reports.flatMap(\.groups).filter { $0.topicID == topic.id.uuid }
         let groups = Set(all.map(\.groupID)).sorted().map(\.text)
-        let more =
-            groups.count > Self.listedGroupsMax
-            ? " and \(groups.count - Self.listedGroupsMax) more" : ""
-        let moved = groups.prefix(Self.listedGroupsMax).joined(separator: ", ") + more
         return
             "Topic \(topic.name): since the cut, this cluster has written \(failover.localWrites) offset(s), "
             + "and the source has written \(failover.remoteWrites)."
             + (failover.localWrites > 0 ? " The mirror sets aside this cluster's writes." : "")
-            + (groups.isEmpty ? "" : " These groups can move: \(moved).")
+            + (groups.isEmpty ? "" : " These groups can move: \(Self.list(groups)).")
     }
 
     /// Returns the change that starts mirroring into an existing topic.
@@ -361,7 +392,7 @@ extension MirrorPlanner {
         }
         // A switch may have made this topic read-only. The other configs follow once the shared records are verified.
         let unfencing = configChanges(of: name, to: candidate.configs).changes.filter {
-            SourceTopicConfigs.fence[$0.name] != nil
+            MirroredTopicState.fence[$0.name] != nil
         }
         return TopicChange(
             name: name, topicID: topic.id.uuid, state: state.encoded(),
@@ -369,30 +400,56 @@ extension MirrorPlanner {
             minLeaderEpoch: Self.leaderEpoch(above: candidate.topic), configs: unfencing)
     }
 
-    /// Returns a warning if the patterns of a failback match a topic that only this cluster has. If that topic was
-    /// created after the failover's cut, it can keep one part of a transaction whose other parts are set aside.
-    package func warning(aboutFailback command: ClusterMirrorCommand, sourceTopics: Set<Identifier>)
-        throws(MirrorError) -> String?
+    // MARK: Leftover topics
+
+    /// Returns the *leftover* topics of a failback, which its patterns select but which only this cluster has. Such a
+    /// topic may have been created after the failover's cut. The topic can then keep one part of a transaction whose
+    /// other parts the failback sets aside.
+    private func topics(leftOverBy command: ClusterMirrorCommand, sourceTopics: Set<Identifier>)
+        throws(MirrorError) -> [TopicImage]
     {
-        let (included, excluded) = (
-            try NamePatterns(command.topics), try NamePatterns(command.excludedTopics)
-        )
-        var names: [Identifier] = []
-        image.forEachTopic { names.append($0.name) }
-        names.removeAll {
-            $0.text.hasPrefix("__") || sourceTopics.contains($0) || !included.matches($0)
-                || excluded.matches($0)
+        var local: [Identifier] = []
+        image.forEachTopic { local.append($0.name) }
+        let included = try NamePatterns(command.topics)
+        let excluded = try NamePatterns(
+            exclusions(remainingAfter: command) + command.excludedTopics)
+        return local.sorted().filter {
+            !$0.text.hasPrefix("__") && !sourceTopics.contains($0) && included.matches($0)
+                && !excluded.matches($0)
+        }.compactMap { image.topic(named: $0) }
+    }
+
+    /// The leftover topics of a failback that still exist, and that the operator has not excluded.
+    package var leftoverTopics: [Identifier] {
+        let mirrored = Set(mirror.topics.map(\.id))
+        return mirror.definition.leftoverTopicIDs.map { TopicID($0) }.filter {
+            !mirrored.contains($0)
         }
-        guard let first = names.first else { return nil }
-        let others = names.count > 1 ? " and \(names.count - 1) other topic(s)" : ""
-        return
-            "The source lacks topic \(first)\(others), which the failback leaves unchanged. A topic that was "
-            + "created after the failover's cut can contain a part of a transaction. Delete such a topic in "
-            + "this cluster before you move the applications back."
+        .compactMap { image.topic($0)?.name }
+    }
+
+    static func problem(ofLeftover topic: Identifier) -> String {
+        "Topic \(topic) is selected but not protected, because the source lacks that topic. If the topic was "
+            + "created after the failover's cut, it can contain a part of a transaction. Delete the topic in this "
+            + "cluster, or repeat --start with --exclude to keep it."
     }
 }
 
 extension MirroredTopicState {
+    /// Makes an existing topic, which was empty when the mirror checked it, start with an alignment. The topic is
+    /// read-only during the alignment, so the leaders detect a record that has arrived after the check.
+    fileprivate mutating func beginAdoption() {
+        let unlimited = PartitionCut.unlimited
+        phase = .logAlignment
+        partitions = partitions.map { _ in .init(endOffset: unlimited, stableOffset: unlimited) }
+    }
+
+    /// True if the alignment of an adopted topic has not finished.
+    var isBeingAdopted: Bool {
+        failbackTimeMs < 0
+            && partitions.allSatisfy { $0.keepsOwnRecords && $0.ownRecordsOffset == 0 }
+    }
+
     /// True if the topic has failed over during its first copy, and therefore shares no record with its source.
     fileprivate var hasFailedOverUncopied: Bool {
         phase == .stopped && cutTimeMs < 0 && partitions.allSatisfy { $0.endOffset == 0 }

@@ -55,7 +55,8 @@ package struct MirrorPlanner {
     func change(_ topic: MirroredTopic, to phase: MirrorPhase, failure: String = "") -> TopicChange
     {
         var state = topic.state
-        if !phase.isCopying {
+        // An adopted topic that belongs to the newest cut stays in that cut while it is aligned.
+        if !phase.isCopying, phase != .logTruncation {
             (state.cutTimeMs, state.isInCut) = (mirror.cutTime(of: state).rawValue, false)
         }
         (state.phase, state.failure) = (phase, failure.truncated(toBytes: 2_000))

@@ -27,10 +27,6 @@ package struct SourceTopic: Equatable, Sendable {
 
 /// The configs of a topic of the source.
 package struct SourceTopicConfigs: Equatable, Sendable {
-    /// The configs that make a source topic read-only for a switch. A transaction marker has 78 bytes and is never
-    /// compressed, so open transactions can still end. Every compressed data batch is larger.
-    package static let fence = ["compression.type": "gzip", "max.message.bytes": "78"]
-
     /// The effective value of every config that the source knows.
     package var values: [String: String] = [:]
     /// The configs that the destination's topic needs as its own configs to behave like the source's topic.
@@ -42,11 +38,13 @@ package struct SourceTopicConfigs: Equatable, Sendable {
 
     package init() {}
 
-    package var isFenced: Bool { Self.fence.allSatisfy { values[$0.key] == $0.value } }
+    package var isFenced: Bool {
+        MirroredTopicState.fence.allSatisfy { values[$0.key] == $0.value }
+    }
 
     /// The topic's own values of the configs that the fence replaces.
     package var configsBeforeFence: [MirroredTopicState.ReplacedConfig] {
-        Self.fence.keys.sorted().map {
+        MirroredTopicState.fence.keys.sorted().map {
             .init(name: $0, value: ownNames.contains($0) && !isFenced ? values[$0] : nil)
         }
     }

@@ -247,26 +247,8 @@ extension ConsumerStateMachine {
             topic.partitions = [partition]
             request.topics.append(topic)
         }
-        request.forgottenTopicsData = forgottenTopics(plan.forgotten)
+        request.forgottenTopicsData = FetchSessionHandler.forgottenTopics(plan.forgotten)
         return request
-    }
-
-    private func forgottenTopics(_ entries: [FetchSessionHandler.Entry]) -> [FetchRequest
-        .ForgottenTopic]
-    {
-        var topics: [FetchRequest.ForgottenTopic] = []
-        for entry in entries {
-            if topics.last?.topic == entry.partition.topic {
-                topics[topics.count - 1].partitions.append(entry.partition.partition)
-                continue
-            }
-            var topic = FetchRequest.ForgottenTopic()
-            topic.topic = entry.partition.topic
-            topic.topicID = entry.topicID.uuid
-            topic.partitions = [entry.partition.partition]
-            topics.append(topic)
-        }
-        return topics
     }
 
     // MARK: Deadlines

@@ -1,5 +1,5 @@
-internal import Model
-internal import WireMessages
+package import Model
+package import WireMessages
 
 /// The client side of an incremental fetch session with one broker (KIP-227). Requests in a session list only the
 /// partitions that have changed. It corresponds to Kafka's `FetchSessionHandler`.
@@ -7,27 +7,36 @@ internal import WireMessages
 ///     none ──full fetch, epoch 0──► open, epoch 1 ──incremental──► epoch 2 … wraps to 1
 ///      ▲                                │
 ///      └──────── failed, rejected ──────┘   (the next fetch is full and closes the old session)
-struct FetchSessionHandler: Sendable {
+package struct FetchSessionHandler: Sendable {
     /// The fetch parameters of one partition.
-    struct Entry: Hashable, Sendable {
-        let partition: TopicPartition
-        let topicID: TopicID
-        let currentEpoch: LeaderEpoch
-        let offset: Offset
+    package struct Entry: Hashable, Sendable {
+        package let partition: TopicPartition
+        package let topicID: TopicID
+        package let currentEpoch: LeaderEpoch
+        package let offset: Offset
         /// The last fetched epoch, or `.none` if the broker should not check for divergence.
-        let lastEpoch: LeaderEpoch
-        let bytesMax: Int
+        package let lastEpoch: LeaderEpoch
+        package let bytesMax: Int
         /// A number that changes whenever the partition is assigned again.
-        let assignment: Int
+        package let assignment: Int
+
+        package init(
+            partition: TopicPartition, topicID: TopicID, currentEpoch: LeaderEpoch, offset: Offset,
+            lastEpoch: LeaderEpoch, bytesMax: Int, assignment: Int
+        ) {
+            (self.partition, self.topicID, self.currentEpoch) = (partition, topicID, currentEpoch)
+            (self.offset, self.lastEpoch) = (offset, lastEpoch)
+            (self.bytesMax, self.assignment) = (bytesMax, assignment)
+        }
     }
 
     /// The session fields and partitions of one Fetch request.
-    struct Request: Hashable, Sendable {
-        let sessionID: Int32
-        let epoch: Int32
-        let changed: [Entry]
+    package struct Request: Hashable, Sendable {
+        package let sessionID: Int32
+        package let epoch: Int32
+        package let changed: [Entry]
         /// The partitions to remove from the session, in ascending order.
-        let forgotten: [Entry]
+        package let forgotten: [Entry]
     }
 
     private var id: Int32 = 0
@@ -35,13 +44,13 @@ struct FetchSessionHandler: Sendable {
     private var epoch: Int32 = 0
     private var known: [TopicPartition: Entry] = [:]
 
-    init() {}
+    package init() {}
 
     /// True if the in-flight or next request is a full fetch.
-    var isFull: Bool { epoch == 0 }
+    package var isFull: Bool { epoch == 0 }
 
     /// Builds the next Fetch request for these partitions and updates the session's partition set.
-    mutating func next(_ wanted: [Entry]) -> Request {
+    package mutating func next(_ wanted: [Entry]) -> Request {
         // A recreated topic has a new topic ID, which requires a new session. So does a partition that was assigned
         // again: an incremental response omits a partition without changes, so its end offset would stay unknown.
         let isChanged = wanted.contains { entry in
@@ -65,7 +74,7 @@ struct FetchSessionHandler: Sendable {
 
     /// Advances the fetch session epoch after a response. `sessionID` is the ID in the response, or 0 if the broker
     /// created no session.
-    mutating func handleResponse(_ sessionID: Int32) {
+    package mutating func handleResponse(_ sessionID: Int32) {
         guard sessionID != 0 else {
             self = FetchSessionHandler()
             return
@@ -75,11 +84,30 @@ struct FetchSessionHandler: Sendable {
     }
 
     /// Forces a full fetch after a failed request, because the broker's session state is unknown.
-    mutating func failed() {
+    package mutating func failed() {
         epoch = 0
         known = [:]
     }
 
     /// Discards the fetch session after the broker rejected it.
     mutating func reset() { self = FetchSessionHandler() }
+
+    /// Returns the partitions that a request removes from the session, grouped by topic.
+    package static func forgottenTopics(_ entries: [Entry]) -> [FetchRequest
+        .ForgottenTopic]
+    {
+        var topics: [FetchRequest.ForgottenTopic] = []
+        for entry in entries {
+            if topics.last?.topic == entry.partition.topic {
+                topics[topics.count - 1].partitions.append(entry.partition.partition)
+                continue
+            }
+            var topic = FetchRequest.ForgottenTopic()
+            topic.topic = entry.partition.topic
+            topic.topicID = entry.topicID.uuid
+            topic.partitions = [entry.partition.partition]
+            topics.append(topic)
+        }
+        return topics
+    }
 }

@@ -68,6 +68,7 @@ package struct ShardObservations: Sendable {
     let logBytes: Int64
     let tieredPartitions: [TieredPartitionStatus]
     let mirrors: [MirrorObservation]
+    let fencedTopics: [Identifier]
     let outdatedReplicas: [OutdatedReplica]
     /// The current values of the configs in `BrokerObservation.replicaSettingNames`, including dynamic overrides.
     let replicaSettings: [String: Int]
@@ -80,7 +81,9 @@ package struct ShardObservations: Sendable {
         }
         let statuses = mayBeTiered ? DescribeLogDirsHandler.remoteLogs(of: [], in: shard) : []
         tieredPartitions = statuses.compactMap { TieredPartitionStatus($0) }
-        mirrors = shard.mirrorManager.observations
+        (mirrors, fencedTopics) = (
+            shard.mirrorManager.observations, shard.mirrorManager.fencedTopics
+        )
         outdatedReplicas = partitions.compactMap { partition in
             partition.rebuildObstacle.map {
                 OutdatedReplica(partition: partition.name, obstacle: $0)
@@ -123,7 +126,7 @@ extension NodeObservations {
         advertisedAddressFailure = node.health.advertisedAddressFailure
         logBytes = shards.reduce(0) { $0 + $1.logBytes }
         tieredPartitions = shards.flatMap(\.tieredPartitions).sorted { $0.partition < $1.partition }
-        mirrors = shards.flatMap(\.mirrors)
+        (mirrors, fencedTopics) = (shards.flatMap(\.mirrors), shards.flatMap(\.fencedTopics))
         outdatedReplicas = shards.flatMap(\.outdatedReplicas).sorted { $0.partition < $1.partition }
         failingRequests = node.health.withRequestFailures { $0.failingRequests(at: loop.now) }
         failingServices = node.health.withRequestFailures { $0.failingServices(at: loop.now) }

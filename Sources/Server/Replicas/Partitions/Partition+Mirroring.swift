@@ -158,7 +158,7 @@ extension Partition {
 
     /// Returns true if the log has only transaction markers from `offset` on. Returns false if these batches cannot be
     /// read, or if they are larger than 1 MiB.
-    private func hasOnlyMarkers(from offset: Offset) -> Bool {
+    package func hasOnlyMarkers(from offset: Offset) -> Bool {
         var (position, remainingBytes) = (offset, 1 << 20)
         do throws(LogError) {
             while position < log.logEndOffset {

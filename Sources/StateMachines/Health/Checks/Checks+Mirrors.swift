@@ -142,3 +142,20 @@ extension MirrorObservation {
             + (omitted > 0 ? " (and \(counted(omitted, "further message")))" : "")
     }
 }
+
+extension ClusterObservations {
+    /// Reports the topics that the switch of a mirror has made read-only in this cluster, which is the mirror's source.
+    /// The source cannot know whether that switch has finished.
+    var fenceFindings: [HealthFinding] {
+        let names = Set(nodesWithCurrentMetadata.flatMap(\.fencedTopics)).sorted()
+        guard let first = names.first else { return [] }
+        return [
+            HealthFinding(
+                .warning, .mirrorFence,
+                "The switch of a mirror has made \(abbreviatedList(names)) read-only in this cluster.",
+                evidence: "max.message.bytes is too low for any record",
+                remedies: [.completeSwitch, .removeFence(of: first)]
+            ).about(partitions: partitions.map(\.name).filter { names.contains($0.topic) })
+        ]
+    }
+}

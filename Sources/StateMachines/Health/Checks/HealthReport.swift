@@ -21,7 +21,8 @@ package struct HealthReport: Sendable {
             cluster.unresponsiveReplicaFindings,
             cluster.underReplicationFindings, cluster.recordFindings, cluster.tieredStorageFindings,
             cluster.clientFindings, cluster.settingFindings, cluster.clockFindings,
-            cluster.mirrors.flatMap(\.findings), cluster.missingObservationFindings,
+            cluster.mirrors.flatMap(\.findings), cluster.fenceFindings,
+            cluster.missingObservationFindings,
         ]
         findings = checks.flatMap { $0 }.mostSevereFirst
         verdict = HealthVerdict(findings)

@@ -72,6 +72,7 @@ package enum HealthCheck: String, CaseIterable, Sendable {
     case mirrorFailed = "mirror-failed"
     case mirrorStalled = "mirror-stalled"
     case mirrorDiverged = "mirror-diverged"
+    case mirrorFence = "mirror-fence"
     case mirrorPaused = "mirror-paused"
     case mirrorLimitation = "mirror-limitation"
 

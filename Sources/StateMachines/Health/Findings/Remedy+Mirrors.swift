@@ -80,6 +80,18 @@ extension Remedy {
             + "mirror of this cluster there; delete this mirror if you no longer need the former source"
     )
 
+    static let completeSwitch = keepingData(
+        "if the mirror's destination shows the topics as STOPPED, point the clients at that cluster, and then "
+            + "mirror that cluster here or delete the topics here")
+
+    static func removeFence(of topic: Identifier) -> Remedy {
+        .keepingData(
+            "if the destination is lost or has cancelled the switch, make each topic writable again, and restore its "
+                + "former values of these configs",
+            run: "martlet configs --alter \(topic.formattedAsShellOption("topic")) "
+                + "--delete-config max.message.bytes,compression.type")
+    }
+
     static func acknowledgeFailover(of mirror: Identifier) -> Remedy {
         .keepingData(
             "write the missing records again, from the source if it returns, and then delete the mirror, whose "

@@ -99,15 +99,19 @@ extension [Int64?] {
 }
 
 extension ClusterObservations {
-    /// The mirrors in the order of their names, each with its coordinator's progress if that progress was observed.
-    ///
-    /// A fenced or isolated broker has stale metadata, so its observations of mirrors are ignored. If the observer is a
-    /// node, the list omits the mirrors that other brokers coordinate, because the metrics of those brokers cover them.
-    package var mirrors: [MirrorObservation] {
-        let current = observedNodes.filter { node in
+    /// The observed brokers that are neither fenced nor isolated. The other brokers have stale metadata.
+    var nodesWithCurrentMetadata: [NodeObservations] {
+        observedNodes.filter { node in
             broker(node.id).map { !$0.isFenced && !$0.isIsolated } ?? false
         }
-        let observed = current.flatMap(\.mirrors).filter {
+    }
+
+    /// The mirrors in the order of their names, each with its coordinator's progress if that progress was observed.
+    ///
+    /// If the observer is a node, the list omits the mirrors that other brokers coordinate, because the metrics of
+    /// those brokers cover these mirrors.
+    package var mirrors: [MirrorObservation] {
+        let observed = nodesWithCurrentMetadata.flatMap(\.mirrors).filter {
             observingNode == nil || $0.coordinator == observingNode
         }
         return Dictionary(observed.map { ($0.name, $0) }) { $0.progress == nil ? $1 : $0 }

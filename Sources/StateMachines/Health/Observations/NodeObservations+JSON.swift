@@ -24,6 +24,7 @@ extension NodeObservations {
         (self.directories, self.certificates) = (directories, certificates)
         (failingRequests, slowReplicas, tieredPartitions) = (failing, slow, tiered)
         (failingServices, hangingTransactions, self.mirrors) = (services, hanging, mirrors)
+        fencedTopics = json.elements("fencedTopics", \.string)?.map { Identifier($0) } ?? []
         isBroker = json["isBroker"]?.bool ?? true
         isController = json["isController"]?.bool ?? false
         (stall, unreachablePeers) = (json["stall"]?.string, peers)
@@ -54,6 +55,7 @@ extension NodeObservations {
             "outdatedReplicas": outdatedReplicas.map(\.json),
             "setAside": setAside.map(\.line).joined(separator: "\n"),
             "tieredPartitions": tieredPartitions.map(\.wireValue), "mirrors": mirrors.map(\.json),
+            "fencedTopics": fencedTopics,
         ]
     }
 }

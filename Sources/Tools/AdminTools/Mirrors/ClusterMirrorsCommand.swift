@@ -66,8 +66,9 @@ package enum ClusterMirrorsCommand: Tool {
     {
         let flag = try arguments.exactlyOne(of: actions.map(\.key))
         let action = actions.first { $0.key == flag }?.value ?? .describe
-        let command = try command(action, arguments, host)
+        var command = try command(action, arguments, host)
         let limit = try arguments.number("timeout-ms", in: 1...Int64(Int32.max)) ?? defaultTimeoutMs
+        command.timeoutMs = Int32(clamping: limit)
         let admin = try await host.admin(arguments)
         let operation = MirrorOperation(
             command: command, admin: admin, output: host.output, isJSON: arguments.isJSON,

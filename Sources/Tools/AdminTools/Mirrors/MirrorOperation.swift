@@ -88,7 +88,7 @@ struct MirrorOperation {
         } else if command.isDryRun {
             for line in MirrorOutput.failover(of: preview) + result.summary { output.line(line) }
             for message in preview.problems + preview.warnings
-            where !(result.warnings + result.summary).contains(message) {
+            where !(result.warnings + result.summary + result.uncertainties).contains(message) {
                 output.error("Warning: \(message)")
             }
             output.line(Self.dryRunMessage)
@@ -101,19 +101,29 @@ struct MirrorOperation {
                     "Delete the state directories of the Kafka Streams applications before you start "
                         + "them, because a local store can be newer than the cut.")
             }
-            output.line(
-                topics.allSatisfy(\.failure.isEmpty) && result.unprotectedTopics.isEmpty
-                    ? "The topics are writable. Point the clients at this cluster."
-                    : "The topics are writable, but the failover is incomplete.")
+            output.line(Self.conclusion(ofFailover: result, topics))
         }
         let code = reportFailures(of: topics)
-        guard !command.isDryRun, !result.unprotectedTopics.isEmpty else { return code }
+        for reason in result.uncertainties { output.error("Unverified: \(reason)") }
+        guard !command.isDryRun else { return code }
         for topic in result.unprotectedTopics {
             output.error(
-                "Topic \(topic) was selected but not protected, so this cluster lacks its records and "
-                    + "its part of each transaction.")
+                "Topic \(topic) was selected but not protected, so it does not match the other topics in this "
+                    + "cluster. A transaction that has written to that topic can be partial.")
         }
-        return ExitCode.failure
+        return result.unprotectedTopics.isEmpty && result.uncertainties.isEmpty
+            ? code : ExitCode.failure
+    }
+
+    private static func conclusion(ofFailover result: ClusterMirrorResult, _ topics: [Topic])
+        -> String
+    {
+        guard topics.allSatisfy(\.failure.isEmpty), result.unprotectedTopics.isEmpty else {
+            return "The topics are writable, but the failover is incomplete."
+        }
+        return result.uncertainties.isEmpty
+            ? "The topics are writable. Point the clients at this cluster."
+            : "The topics are writable, but the consistency of the failover is unverified."
     }
 
     private func finishSwitch(_ result: ClusterMirrorResult) async throws(ToolFailure) -> Int32 {
@@ -154,9 +164,10 @@ struct MirrorOperation {
                     actionCode: ClusterMirrorAction.resume.rawValue, mirrorName: name,
                     topics: switching.map(\.name.text)))
             return .failed(
-                "The switch has not finished in time, and is cancelled. The source rejects writes until "
-                    + "the mirror has reached it and has restored max.message.bytes and compression.type. If the "
-                    + "link is down, run the commands above in the source. \(mirror?.problems.first ?? "")"
+                "The switch has not finished in time, and is cancelled. If the switch has made the source's topics "
+                    + "read-only, they reject writes until the mirror has restored max.message.bytes and "
+                    + "compression.type. If the link is down, run the commands above in the source. "
+                    + (mirror?.problems.first ?? "")
             )
         } catch {
             return .failed(

@@ -109,6 +109,28 @@ class MirrorTestCase(BackupTestCase):
         mirror.tool("--start", "--topics", topics, "--yes")
         return mirror
 
+    def open_transaction(self, cluster, topic, value):
+        """Returns a new producer whose open transaction has written one record."""
+        producer = Producer(client_settings(cluster, transactional_id=os.urandom(4).hex()))
+        producer.init_transactions(LIMIT)
+        producer.begin_transaction()
+        producer.produce(topic, value)
+        producer.flush(LIMIT)
+        return producer
+
+    def hold_switch(self, mirror, source, topic):
+        """Starts a switch that makes the source read-only, and that then waits for a transaction.
+
+        Returns the tool's process, and the producer of that transaction, which has written the record `last`.
+        """
+        first = self.open_transaction(source, topic, "first")
+        switch = mirror.spawn("--switch", "--topics", topic)
+        self.addCleanup(switch.kill)
+        self.until("the wait", lambda: "before it blocks the producers" in str(mirror.describe()["problems"]))
+        second = self.open_transaction(source, topic, "last")
+        first.commit_transaction(LIMIT)
+        return switch, second
+
     def admin(self, cluster, tool, *arguments):
         return self.tool(tool, "--bootstrap-server", cluster.bootstrap, *arguments).stdout
 

@@ -6,7 +6,7 @@ import { poll } from '../core/resource.js';
 import { brokerLink, card, pageHeader, statisticsRow, topicLink } from '../ui/layout.js';
 import { badge, emptyState, notice, SEVERITY_TONES, whenLoaded } from '../ui/status.js';
 import { numberColumn, table } from '../ui/table.js';
-import { findingText } from './cluster/status.js';
+import { findingText, remedyText } from './cluster/status.js';
 
 const STATE_TONES = { PAUSED: 'warning', STOPPING: 'warning', FAILED: 'bad', STOPPED: 'neutral' };
 
@@ -16,6 +16,12 @@ const hasProblem = ({ findings }) => findings.some(({ severity }) => severity !=
 function stateBadge(topic, mirror) {
   const tone = STATE_TONES[topic.state] ?? (hasProblem(mirror) ? 'neutral' : 'good');
   return badge(tone, topic.state === 'STOPPED' ? 'Failed over' : words(topic.state));
+}
+
+/** Shows all remedies of a finding, because the next command depends on whether the source or only the link is lost. */
+function findingNotice(finding) {
+  const alternatives = finding.remedies.slice(1).map((remedy) => h('p', remedyText(remedy)));
+  return notice(SEVERITY_TONES[finding.severity], findingText(finding), alternatives);
 }
 
 export default function mirrorsPage() {
@@ -39,7 +45,7 @@ function mirrorSection(mirror) {
     'div.stack',
     { key: mirror.name },
     h('h2', `Mirror ${mirror.name}`),
-    mirror.findings.map((finding) => notice(SEVERITY_TONES[finding.severity], findingText(finding))),
+    mirror.findings.map(findingNotice),
     !hasFailedOver &&
       statisticsRow([
         { label: 'Age of the newest cut', value: duration(mirror.cutAgeMs), tone },

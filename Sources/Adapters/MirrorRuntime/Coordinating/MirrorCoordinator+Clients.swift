@@ -1,0 +1,63 @@
+internal import BackupCore
+internal import BackupRuntime
+internal import ClientRuntime
+internal import Metadata
+internal import MirrorCore
+internal import Model
+internal import Wire
+internal import WireMessages
+
+/// The part of a refresh that lists the source's users, quotas and share groups. The mirror does not copy them, but
+/// reports which of them this cluster lacks.
+extension MirrorCoordinator {
+    /// Updates `following.clients`. A list keeps its earlier value after a transient error, because the operator needs
+    /// the lists most when the source has been lost.
+    func readClients(in topology: ClusterTopology, then: @escaping () -> Void) {
+        readCredentials { [self] in
+            readQuotas { [self] in readShareGroups(in: topology, then: then) }
+        }
+    }
+
+    private func readCredentials(then: @escaping () -> Void) {
+        source.send(DescribeUserScramCredentialsRequest(users: nil)) { [self] in
+            let result = $0.flatMap { $0.errorCode.result($0.results) }
+            guard result.error?.isTransient != true else { return then() }
+            following.clients.credentials = result.value?.flatMap { found in
+                found.credentialInfos.map {
+                    ScramCredentialKey(user: found.user, mechanism: $0.mechanism)
+                }
+            }
+            then()
+        }
+    }
+
+    private func readQuotas(then: @escaping () -> Void) {
+        source.send(DescribeClientQuotasRequest()) { [self] in
+            let result = $0.flatMap { $0.errorCode.result($0.entries ?? []) }
+            guard result.error?.isTransient != true else { return then() }
+            var quotas: [QuotaEntity: [String: Double]] = [:]
+            for entry in result.value ?? [] {
+                let entity = QuotaEntity(
+                    entry.entity.map { .init(type: $0.entityType, name: $0.entityName) })
+                for quota in entry.values { quotas[entity, default: [:]][quota.key] = quota.value }
+            }
+            following.clients.quotas = result.error == nil ? quotas : nil
+            then()
+        }
+    }
+
+    /// Lists the share groups. A source that does not support version 5 of ListGroups has no share groups.
+    private func readShareGroups(in topology: ClusterTopology, then: @escaping () -> Void) {
+        let request = ListGroupsRequest(typesFilter: ["share"])
+        source.gather(
+            topology.brokers, { source.send(request, to: .node($0), versions: 5...5, then: $1) }
+        ) {
+            [self] results in
+            let found = Set(results.flatMap { $0.value?.groups ?? [] }.map(\.groupID))
+            let isComplete = results.allSatisfy { $0.value?.errorCode == ErrorCode.none }
+            following.clients.shareGroups =
+                isComplete ? found : found.union(following.clients.shareGroups)
+            then()
+        }
+    }
+}

@@ -1,0 +1,67 @@
+internal import ClientCore
+internal import Model
+internal import WireMessages
+
+/// An incremental fetch session (KIP-227) with one leader of the source. The requests and the responses omit the
+/// unchanged partitions, but the caller still passes all partitions and receives a result for each of them.
+package final class SourceFetchSession {
+    private var handler = FetchSessionHandler()
+    /// The partitions of the request in flight.
+    private var requested: [TopicPartition] = []
+    /// The offsets that the leader has last returned for each partition of the session, without the records.
+    private var knownOffsets: [TopicPartition: FetchResponse.PartitionData] = [:]
+
+    package init() {}
+
+    /// Adds the session to a request that lists all partitions, and removes the partitions that the leader knows.
+    func prepare(_ request: inout FetchRequest) {
+        let entries = request.topics.flatMap { topic in
+            topic.partitions.map {
+                FetchSessionHandler.Entry(
+                    partition: TopicPartition(topic.topic, $0.partition),
+                    topicID: TopicID(topic.topicID),
+                    currentEpoch: LeaderEpoch($0.currentLeaderEpoch),
+                    offset: Offset($0.fetchOffset),
+                    lastEpoch: LeaderEpoch($0.lastFetchedEpoch),
+                    bytesMax: Int($0.partitionMaxBytes),
+                    assignment: 0)
+            }
+        }
+        let plan = handler.next(entries)
+        requested = entries.map(\.partition)
+        (request.sessionID, request.sessionEpoch) = (plan.sessionID, plan.epoch)
+        guard !handler.isFull else { return knownOffsets = [:] }
+        let changed = Set(plan.changed.map(\.partition))
+        request.topics = request.topics.compactMap { topic in
+            var remaining = topic
+            remaining.partitions.removeAll {
+                !changed.contains(TopicPartition(topic.topic, $0.partition))
+            }
+            return remaining.partitions.isEmpty ? nil : remaining
+        }
+        request.forgottenTopicsData = FetchSessionHandler.forgottenTopics(plan.forgotten)
+        for entry in plan.forgotten { knownOffsets[entry.partition] = nil }
+    }
+
+    /// Advances the session, and adds an empty result for each partition that the leader has omitted as unchanged.
+    ///
+    /// - Parameter response: The response, or nil if the request has failed as a whole.
+    func receive(
+        _ response: FetchResponse?,
+        completing results: inout [TopicPartition: FetchResponse.PartitionData]
+    ) {
+        guard let response else { return handler.failed() }
+        handler.handleResponse(response.sessionID)
+        for partition in requested {
+            if var found = results[partition] {
+                found.records = nil
+                let isValid = found.errorCode == .none && found.divergingEpoch.endOffset < 0
+                knownOffsets[partition] = isValid ? found : nil
+            } else if response.throttleTimeMs == 0 {
+                // A leader that throttles this client also omits partitions that have changed.
+                results[partition] = knownOffsets[partition]
+                if results[partition] == nil { handler.failed() }
+            }
+        }
+    }
+}

@@ -1,0 +1,106 @@
+package import BackupCore
+internal import InternalRecords
+package import Metadata
+package import Model
+
+/// The state of the source at a cut that has all of its records, and the rule that decides whether that cut is still
+/// current (decision 0520).
+///
+/// The leaders' incremental fetches show that no mirrored partition has changed, so an idle mirror needs no attempt to
+/// find a cut. Only new topics, configs and ACLs must still be polled. The intervals of these polls grow with the size
+/// of the responses.
+package struct IdleSource {
+    /// The time between two Metadata requests for each partition of the source.
+    private static let metadataIntervalPerPartition = Duration.milliseconds(5)
+    /// The number of mirrored topics for which the configs are read one refresh interval later.
+    private static let topicsPerRefreshInterval = 10
+    private static let refreshDelayMax = Duration.seconds(55)
+
+    package let topology: ClusterTopology
+    /// The time of the next request for the source's metadata.
+    package private(set) var metadataTime = Instant.zero
+    private let phases: [TopicID: MirrorPhase]
+    private let partitions: Set<TopicPartition>
+    private let groupOffsets: [GroupPartition: GroupOffset]
+
+    /// Returns nil unless `cut` is a proven cut of all copied partitions at the newest attempt.
+    ///
+    /// - Parameter topics: All topics of the mirror.
+    package init?(at cut: MirrorCut, of topics: [MirroredTopic], in topology: ClusterTopology) {
+        partitions = Set(topics.filter(\.state.phase.isCopying).flatMap(\.partitionNames))
+        guard partitions.allSatisfy({ cut.dataEnds[$0] != nil }), !cut.lacksGroups,
+            cut.uncertainties.isEmpty, !topics.contains(where: { $0.state.phase == .switching })
+        else { return nil }
+        (self.topology, groupOffsets, phases) = (
+            topology, cut.groupOffsets, Self.phases(of: topics)
+        )
+    }
+
+    private static func phases(of topics: [MirroredTopic]) -> [TopicID: MirrorPhase] {
+        Dictionary(topics.map { ($0.id, $0.state.phase) }) { $1 }
+    }
+
+    /// False if the mirror copies no partition, for example because all topics are paused.
+    package var hasPartitions: Bool { !partitions.isEmpty }
+
+    /// Returns a cut that only advances the time of the stored cut, or nil if a leader has not confirmed that its
+    /// partition is unchanged in the source.
+    ///
+    /// - Parameter queryTime: A time before the leaders have measured their lags.
+    package func renewedCut(
+        of topics: [MirroredTopic], _ progress: MirrorProgress, queryTime: Timestamp
+    ) -> MirrorCut? {
+        guard Self.phases(of: topics) == phases else { return nil }
+        let copying = topics.filter(\.state.phase.isCopying)
+        var lagMs: Int64 = 0
+        for topic in copying {
+            guard let reports = progress.all(of: topic.id, count: topic.state.partitions.count),
+                zip(reports, topic.state.partitions).allSatisfy(Self.isUnchanged)
+            else { return nil }
+            lagMs = reports.map(\.lagMs).reduce(lagMs, max)
+        }
+        var cut = MirrorCut()
+        for topic in copying { cut.times[topic.name] = Timestamp(queryTime.rawValue - lagMs) }
+        return cut
+    }
+
+    private static func isUnchanged(
+        _ report: ClusterMirrorReport.Partition, since cut: MirroredTopicState.PartitionCut
+    ) -> Bool {
+        report.problem.isEmpty && report.generation >= 0 && report.isLagMeasured
+            && report.lagMs < CopyProgress.lagMax.inMilliseconds
+            && report.logEndOffset == cut.endOffset && report.sourceEndOffset == cut.endOffset
+            && report.sourceStartOffset <= cut.logStartOffset
+    }
+
+    /// Returns true if the source's groups have the offsets of the cut in all mirrored partitions.
+    package func hasSameOffsets(as current: CutAttempt.GroupOffsets) -> Bool {
+        var offsets: [GroupPartition: GroupOffset] = [:]
+        switch current {
+        case .snapshots(let snapshots, let isComplete):
+            guard isComplete else { return false }
+            for (_, snapshot) in snapshots.sorted(by: { $0.key < $1.key }) {
+                offsets.merge(snapshot.offsets(including: [])) { $1 }
+            }
+        case .fetched(let fetched): offsets = fetched
+        }
+        return offsets.filter { partitions.contains($0.key.partition) } == groupOffsets
+    }
+
+    /// Schedules the next request for the source's metadata.
+    ///
+    /// - Parameter partitionCount: The number of all partitions in the latest response.
+    package mutating func recordMetadata(
+        partitionCount: Int, settings: MirrorSettings, now: Instant
+    ) {
+        metadataTime =
+            now + min(Self.metadataIntervalPerPartition * partitionCount, settings.refreshInterval)
+    }
+
+    /// Returns the time by which the idle mirror delays the next comparison of the configs and the ACLs.
+    package func refreshDelay(_ settings: MirrorSettings) -> Duration {
+        min(
+            settings.refreshInterval * (phases.count / Self.topicsPerRefreshInterval),
+            Self.refreshDelayMax)
+    }
+}

@@ -1,0 +1,106 @@
+internal import BackupCore
+internal import InternalRecords
+package import Metadata
+package import Model
+
+/// The users, quotas and groups of the source that a mirror does not copy, and that the applications would therefore
+/// lack after a failover.
+package struct SourceClients {
+    /// The source's SCRAM credentials, or nil if the source has rejected the request.
+    package var credentials: [ScramCredentialKey]? = []
+    /// The source's quotas, or nil if the source has rejected the request.
+    package var quotas: [QuotaEntity: [String: Double]]? = [:]
+    /// The principals of the copied ALLOW rules, such as `User:ann`.
+    package var principals: Set<Identifier> = []
+    package var shareGroups: Set<Identifier> = []
+    /// The groups whose offsets the source does not let the mirror read.
+    package var deniedGroups: Set<Identifier> = []
+    /// For each mirrored partition, the groups that have an offset there and that the mirror's properties exclude.
+    fileprivate var excludedGroups: [TopicPartition: [Identifier]] = [:]
+
+    package init() {}
+
+    /// Records the excluded groups that have offsets in the partitions of a new cut.
+    package mutating func recordGroups(of cut: MirrorCut, settings: MirrorSettings) {
+        excludedGroups = excludedGroups.filter { cut.partitions[$0.key] == nil }
+        let excluded = Set(cut.groupOffsets.keys.map(\.group)).filter {
+            !settings.selects(group: $0)
+        }
+        for key in cut.groupOffsets.keys where excluded.contains(key.group) {
+            excludedGroups[key.partition, default: []].append(key.group)
+        }
+    }
+}
+
+/// The warnings that show before a disaster which clients would not work as usual after a failover.
+extension MirrorPlanner {
+    package func warnings(about clients: SourceClients) -> [String] {
+        let findings: [(subject: String, names: [String])] =
+            loginFindings(of: clients) + [
+                ("This cluster lacks the source's quotas of", missingQuotas(of: clients)),
+                (
+                    "The mirror's properties exclude these groups, so their offsets are not copied:",
+                    clients.excludedGroups.values.joined().map(\.text)
+                ),
+                (
+                    "The source denies DESCRIBE on these groups, so their offsets are not copied:",
+                    clients.deniedGroups.map(\.text)
+                ),
+                ("The state of these share groups is not copied:", clients.shareGroups.map(\.text)),
+            ]
+        var warnings = findings.filter { !$0.names.isEmpty }.map {
+            "\($0.subject) \(Self.list(Set($0.names).sorted()))."
+        }
+        if clients.credentials == nil {
+            warnings.append(
+                "The mirror cannot verify that the source's users can log in to this cluster. Grant DESCRIBE "
+                    + "on the source cluster.")
+        }
+        if clients.quotas == nil {
+            warnings.append(
+                "The mirror cannot verify that this cluster has the source's quotas. Grant DESCRIBE_CONFIGS on "
+                    + "the source cluster.")
+        }
+        return warnings
+    }
+
+    private func loginFindings(of clients: SourceClients) -> [(subject: String, names: [String])] {
+        let credentials = clients.credentials ?? []
+        let missing = credentials.filter { image.scramCredentials[$0] == nil }
+        // Passwords in a JAAS file, certificates and tokens are not in the metadata of either cluster.
+        let others = Set(
+            clients.principals.map(\.text).filter { $0.hasPrefix("User:") && $0 != "User:*" }
+                .map { Identifier(String($0.dropFirst("User:".count))) }
+        )
+        .subtracting(credentials.map(\.user))
+        .filter { user in
+            [1, 2].allSatisfy { image.scramCredentials[.init(user: user, mechanism: $0)] == nil }
+        }
+        return [
+            (
+                "These users cannot log in to this cluster with SCRAM, because it lacks their credentials:",
+                missing.map(\.user.text)
+            ),
+            (
+                "These users have ACLs but no SCRAM credentials, so check that they can log in to this cluster:",
+                others.map(\.text)
+            ),
+        ]
+    }
+
+    /// Returns the descriptions of the entities whose quotas are missing or different in this cluster.
+    private func missingQuotas(of clients: SourceClients) -> [String] {
+        (clients.quotas ?? [:]).filter { entity, values in
+            values.contains { image.quotas[entity]?[$0.key] != $0.value }
+        }.keys.map { entity in
+            entity.parts.map { "\($0.type)=\($0.name?.text ?? "<default>")" }.joined(separator: "/")
+        }
+    }
+
+    /// Joins the first names of a list, and adds the number of the other names.
+    static func list(_ names: [String]) -> String {
+        let omitted = names.count - listedNamesMax
+        return names.prefix(listedNamesMax).joined(separator: ", ")
+            + (omitted > 0 ? " and \(omitted) more" : "")
+    }
+}

@@ -1,0 +1,134 @@
+internal import InternalRecords
+internal import Metadata
+internal import Model
+internal import SimulatedIO
+internal import Simulation
+
+/// The checks that exactly one site accepts writes to a topic, or that the mirror reports the exception.
+extension FailoverScenario {
+    private static let shortSwitchTimeout = Duration.seconds(4)
+    /// The time within which the mirror must cancel and report a switch whose link has failed.
+    private static let cancellationTimeout = Duration.seconds(40)
+
+    /// Returns the topics that have the read-only configs of a switch in a site.
+    private func fencedTopics(in site: SimulatedSite) -> [Identifier] {
+        let image = site.cluster.checker.committedMetadata
+        var names: [Identifier] = []
+        image.forEachTopic { if image.isFenced(topic: $0.name) { names.append($0.name) } }
+        return names
+    }
+
+    /// Repeats `--describe` in a site until a problem or a warning starts with `prefix`. The site's admin client is
+    /// idle after that response.
+    private func describe(in site: SimulatedSite, untilReported prefix: String) {
+        site.execute(command(.describe)) { result in
+            result.mirrors.flatMap { $0.problems + $0.warnings }.contains { $0.hasPrefix(prefix) }
+        }
+    }
+
+    /// Checks the standby site, which was the source until the last move, and which is running again.
+    func checkFormerSource(wasSwitched: Bool) throws(MirrorViolation) {
+        guard wasSwitched else {
+            describe(in: writable, untilReported: "Both clusters accept writes")
+            return try wait(until: "the mirror reports two writable sites") {
+                writable.admin.isIdle
+            }
+        }
+        let moved =
+            writable.cluster.checker.committedMetadata.clusterMirror(Self.mirrorName)?.topics ?? []
+        if let topic = Set(moved.map(\.name)).subtracting(fencedTopics(in: standby)).min() {
+            throw MirrorViolation(
+                "oneSiteIsWritable", "both sites accept writes to \(topic) after a switch")
+        }
+    }
+
+    /// Begins a switch, and cuts the link as soon as the source is read-only. No tool cancels that switch.
+    func interruptSwitch() throws(MirrorViolation) {
+        for site in [writable, standby] { site.endFaults() }
+        try waitUntilHealthy([writable, standby])
+        try excludeLeftoverTopic()
+        var request = command(.switchOver, topics: [".*"])
+        request.timeoutMs = Int32(Self.shortSwitchTimeout.inMilliseconds)
+        standby.execute(request) { $0.code == 0 }
+        try wait(until: "the switch has begun") { standby.admin.isIdle }
+        try wait(until: "the source is read-only, or the switch is cancelled") {
+            !fencedTopics(in: writable).isEmpty
+                || !mirroredTopics.contains { $0.state.phase == .switching }
+        }
+        if !fencedTopics(in: writable).isEmpty {
+            timeline.add("the link fails during a switch")
+            forEachLink { standby.cluster.network.cut(from: $0, to: $1) }
+            describe(in: standby, untilReported: "Neither cluster may accept writes")
+            // `wait` would repair the link.
+            let deadline = time.now + Self.cancellationTimeout
+            while !standby.admin.isIdle, time.now < deadline, !time.isHalted {
+                advance(.milliseconds(100))
+            }
+            guard standby.admin.isIdle else {
+                throw MirrorViolation(
+                    "oneSiteIsWritable", "no site accepts writes, and the mirror does not report it"
+                )
+            }
+        }
+        try wait(until: "the source is writable again") {
+            fencedTopics(in: writable).isEmpty
+                && mirroredTopics.allSatisfy(\.state.replacedConfigs.isEmpty)
+        }
+    }
+
+    /// Repeats a switch until it has moved all topics, as the tool advises. A switch moves only the topics that the
+    /// mirror has when the switch begins, so its verification must fail if the mirror has added a topic since.
+    func switchRemainingTopics() throws(MirrorViolation) {
+        while true {
+            try wait(until: "the switch has ended") {
+                standby.admin.isIdle
+                    && !mirroredTopics.contains {
+                        [.switching, .stopping].contains($0.state.phase)
+                    }
+            }
+            guard let topic = mirroredTopics.first(where: { $0.state.phase != .stopped }) else {
+                return
+            }
+            timeline.add("the switch has not moved \(topic.name)")
+            standby.execute(command(.verifySwitch, topics: [".*"])) {
+                $0.message.contains("Repeat the command")
+            }
+            try wait(until: "the verification reports \(topic.name)") { standby.admin.isIdle }
+            standby.execute(command(.switchOver, topics: [".*"])) { $0.code == 0 }
+        }
+    }
+
+    // MARK: Leftover topics
+
+    /// The leftover topic, unless the mirror's definition excludes it.
+    private var unprotectedTopic: Identifier? {
+        let definition = standby.cluster.checker.committedMetadata.definition(
+            ofMirror: Self.mirrorName)
+        return leftoverTopic.flatMap {
+            definition?.excludedTopics.contains($0.text) == true ? nil : $0
+        }
+    }
+
+    /// Checks that a switch is rejected because of the leftover topic, and then excludes that topic.
+    func excludeLeftoverTopic() throws(MirrorViolation) {
+        guard let topic = unprotectedTopic else { return }
+        var preview = command(.switchOver, topics: [".*"])
+        preview.isDryRun = true
+        standby.execute(preview) { $0.message.contains("\(topic) is selected but not protected") }
+        try wait(until: "a switch is rejected because of \(topic)") { standby.admin.isIdle }
+        var exclusion = command(.start, topics: [BankApplication.ledger.text])
+        exclusion.excludedTopics = [topic.text]
+        standby.execute(exclusion) { $0.code == 0 }
+        try wait(until: "\(topic) is excluded") { standby.admin.isIdle }
+    }
+
+    /// Checks that a failover has reported exactly the leftover topic, which can have parts of transactions.
+    func checkReport(ofUnprotected reported: [Identifier]) throws(MirrorViolation) {
+        let expected = [unprotectedTopic].compactMap { $0 }
+        if let topic = expected.first { timeline.add("the failover must report \(topic)") }
+        guard reported == expected else {
+            throw MirrorViolation(
+                "leftoverTopicsAreReported", "found \(reported) instead of \(expected)")
+        }
+    }
+}
