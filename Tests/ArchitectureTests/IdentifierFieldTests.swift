@@ -19,7 +19,8 @@ struct IdentifierFieldTests {
     /// sentences.
     private static let mirrorTextFields: Set<Substring> = [
         "BootstrapServers", "ExcludedTopics", "FollowedConfigs", "IncludedTopics", "Problem",
-        "Problems", "SourceClusterId", "Summary", "Topics", "UpstreamClusterIds", "Warnings",
+        "Problems", "SourceClusterId", "Summary", "Topics", "Uncertainties", "Uncertainty",
+        "UpstreamClusterIds", "Warnings",
     ]
 
     @Test func `every protocol schema field that contains a name or an ID is typed as identifier`()

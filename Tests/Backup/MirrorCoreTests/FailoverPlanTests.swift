@@ -73,10 +73,10 @@ struct FailoverPlanTests {
     }
 
     @Test func `a failover needs a choice if a leader has not reported its log`() throws {
-        let mirror = try fixture.planner().mirror
+        let planner = try fixture.planner()
         let rejections = [FailoverChoice.automatic, .exact].map {
             FailoverPlan(
-                of: mirror.topics, in: mirror, choice: $0,
+                of: planner.mirror.topics, by: planner, choice: $0,
                 progress: MirrorProgress([]) { _ in nil },
                 localTime: 1_000
             ).rejection

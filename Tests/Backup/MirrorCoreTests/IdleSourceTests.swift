@@ -44,7 +44,8 @@ struct IdleSourceTests {
     mutating func `an unchanged source advances the time of the cut, and keeps the group offsets`()
         throws
     {
-        let renewed = try #require(try renewedCut(#require(try idleSource()), Self.unchanged))
+        let idle = try #require(try idleSource())
+        let renewed = try #require(try renewedCut(idle, Self.unchanged))
         try fixture.submit(fixture.planner().store(renewed, finishesSwitch: false))
         #expect(try fixture.planner().mirror.cutTime == 4_700)
         #expect(try fixture.image.mirroredGroupOffsets(of: fixture.topic().id).groups.count == 1)

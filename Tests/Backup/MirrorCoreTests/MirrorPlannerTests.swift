@@ -197,7 +197,7 @@ struct MirrorPlannerTests {
         let active = mirrorOfLocalTopic(fixture, phase: .paused)
         #expect(failure { try fixture.start(active) }.contains("cycle"))
         try fixture.start()
-        #expect(try fixture.topic().state.phase == .logTruncation)
+        #expect(try fixture.topic().state.phase == .logAlignment)
     }
 
     @Test
