@@ -40,7 +40,7 @@ extension MirrorCoordinator {
     func pollIdleSource(_ topology: ClusterTopology, then: @escaping (_ isUnchanged: Bool) -> Void)
     {
         guard let idle = idleSource, idle.topology == topology else { return then(false) }
-        // Ask the brokers in turn, because a broker that is partitioned from its controller reports no changes.
+        // Use the brokers in turn, because a broker that is partitioned from its controller reports no changes.
         source.changeTopologySource()
         idleSource?.recordMetadata(
             partitionCount: source.listedPartitionCount, settings: settings, now: loop.now)
