@@ -27,6 +27,7 @@ class RollingProcedures(BackupTestCase):
         self.bucket = os.path.join(self.scratch, "bucket")
         os.mkdir(self.bucket)
         self.tiering = {**tiering_settings(3), "remote.log.storage.url": f"file://{self.bucket}"}
+        self.tiering |= {"remote.log.manager.task.interval.ms": 1000, "log.retention.check.interval.ms": 5000}
         self.cluster = LoginCluster(3, mechanism=MECHANISM, **AUTHORIZER, **(self.tiering if is_tiered else {}))
         self.addCleanup(self.cluster.stop)
         self.cluster.start(LIMIT)
@@ -54,7 +55,7 @@ class RollingProcedures(BackupTestCase):
             self.loads[-1].stop()
             self.backup.terminate()
             self.backup.wait(LIMIT)
-        self.loads.append(Load(self.servers, "t", 3, f"load-{len(self.loads)}", rate=60, **self.client).start())
+        self.loads.append(Load(self.servers, "t", 3, f"load-{len(self.loads)}", rate=15, **self.client).start())
         self.addCleanup(self.loads[-1].abandon)
         servers = types.SimpleNamespace(bootstrap=self.servers)
         self.backup = self.start_backup(servers, "--command-config", self.client_file, interval_ms=1000)
@@ -66,7 +67,8 @@ class RollingProcedures(BackupTestCase):
         """Checks that every partition accepts writes and uploads segments, and that the backup continues."""
         before = [self.uploaded(partition) for partition in range(3)]
         self.loads[-1].wait_each_partition(LIMIT)
-        self.next_point()
+        earlier = self.listing()["newest"]
+        self.until("a restore point", lambda: self.listing()["newest"] > earlier)
         if self.is_tiered:
             self.until("an upload of each partition", lambda: all(self.uploaded(p) > before[p] for p in range(3)))
 
