@@ -8,7 +8,7 @@ public import Model
 public import Ports
 internal import Raft
 internal import Replicas
-internal import Replication
+public import Replication
 internal import RequestDispatch
 internal import ServerCore
 internal import TieredStorage
@@ -171,6 +171,14 @@ extension BrokerServer {
             hasLease: shard.context.node.lease.isHeld(at: loop.now),
             metadataOffset: shard.context.image.position.lastOffset,
             hasOfflineDirectory: shard.replicaManager.storage.hasOffline)
+    }
+
+    /// Passes each decision of the shard on `loop` about a removal of records to `observer`. Call only on that loop.
+    public func observeRemovals(
+        on loop: any EventLoop,
+        _ observer: @escaping (PartitionKey, Range<Offset>, RemovalReason, RemovalPolicy.Decision) -> Void
+    ) {
+        shards.first { $0.loop === loop }?.take().replicaManager.removalObserver = observer
     }
 
     /// Returns the metadata image of the shard on `loop`. Call only on that loop.

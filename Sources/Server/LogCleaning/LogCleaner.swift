@@ -4,6 +4,7 @@ internal import LogStorage
 package import Model
 internal import Ports
 package import Replicas
+internal import Replication
 internal import ServerCore
 internal import Telemetry
 
@@ -209,13 +210,10 @@ package final class LogCleaner {
             return false
         }
         do throws(LogError) {
-            let removal = try partition.log.replaceSegments(
-                group, of: run.job, now: context.loop.wallTime)
-            guard let removal else {
+            guard try partition.replaceSegments(group, of: run.job, .compaction) else {
                 abort(run)
                 return false
             }
-            partition.segmentsReplaced(removal)
             return true
         } catch {
             abort(run)

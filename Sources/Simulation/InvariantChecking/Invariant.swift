@@ -86,6 +86,9 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// compaction or a user asked for that. This rule covers truncation, and `logStartRespectsRetention` covers the
     /// deletion of segments.
     case intactCopiesSurvive
+    /// The evidence with which a replica removes or rewrites records agrees with the committed metadata and the
+    /// committed records (decision 0507).
+    case removalsHaveEvidence
 
     /// A corrupt batch is repaired from other replicas within a bounded time.
     case damageIsRepaired

@@ -1,6 +1,7 @@
 internal import Broker
 internal import Metadata
 internal import Model
+internal import Replication
 
 /// The data that the invariant checker tracks for one partition.
 final class PartitionCheckState {
@@ -39,6 +40,8 @@ final class PartitionCheckState {
 
     let name: TopicPartition
     var committed = CommittedLog()
+    /// Every leader that the controller has elected.
+    var leaderships: Set<PartitionLeadership> = []
     var tenures: [LeaderEpoch: LeaderTenure] = [:]
     var observations: [InvariantChecker.Incarnation: ReplicaObservation] = [:]
     /// The partition metadata that the controller committed most recently.

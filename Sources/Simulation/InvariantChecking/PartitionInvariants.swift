@@ -1,6 +1,7 @@
 internal import Broker
 internal import Metadata
 internal import Model
+internal import Replication
 
 /// The replication invariants, checked against the state and the disk of each replica.
 final class PartitionInvariants {
@@ -77,6 +78,9 @@ final class PartitionInvariants {
 
     func stateCommitted(_ key: PartitionKey, _ name: TopicPartition, _ state: PartitionImage) {
         let track = track(key, name)
+        if let leader = state.leader {
+            track.leaderships.insert(PartitionLeadership(leader: leader, epoch: state.leaderEpoch))
+        }
         if let newest = track.newest {
             guard newest.partitionEpoch <= state.partitionEpoch else { return }
             checkAddedReplicas(from: newest, to: state, track)

@@ -1,14 +1,14 @@
 public import Model
 
-/// The state machine of a follower whose log may lack tombstones or transaction markers, in one leader epoch
-/// (decision 0350). It decides when the follower starts a `LogReplacement`, and how long the follower stays out of the
-/// ISR for that replacement.
+/// The state machine of a follower that must replace its log with a copy of the leader's log, in one leader epoch
+/// (decisions 0350 and 0507). It decides when the follower starts a `LogReplacement`, and how long the follower stays
+/// out of the ISR for that replacement.
 ///
 /// A leader adds a follower to the ISR when the follower fetches at or above the high watermark. The follower
 /// therefore stays out of the ISR by delaying exactly these fetches, which also works with a Kafka leader.
 ///
-/// Invariant: a fetch is delayed only while the follower is certainly outside the ISR and the partition accepts writes
-/// without the follower, and only during one period of `isrDelayMax`. The delay ends at most `unreplicatedTimeMax`
+/// Invariant: a follower with intact records delays a fetch only while it is certainly outside the ISR and the ISR is
+/// large enough without it, and only during one period of `isrDelayMax`. The delay ends at most `unreplicatedTimeMax`
 /// after the leader has committed a record without the follower.
 public struct LogRebuild: Sendable {
     /// The longest time for which a follower that has caught up stays out of the ISR to wait for its replacement.
@@ -25,8 +25,6 @@ public struct LogRebuild: Sendable {
     public enum Obstacle: Equatable, Sendable {
         /// The log directory has no space for both logs.
         case noSpace
-        /// The broker must not delete records until a quorum recovery is confirmed (decision 0301).
-        case deletionHold
         /// The previous attempt has failed with this cause.
         case failure(String)
     }
@@ -96,11 +94,17 @@ public struct LogRebuild: Sendable {
 
     /// Returns true if the follower may fetch from `logEnd` now, and assumes that the follower then sends that fetch.
     ///
-    /// - Parameter isBelowMinISR: True if the partition rejects writes until another replica joins the ISR.
-    public mutating func admitFetch(from logEnd: Offset, isBelowMinISR: Bool, now: Instant) -> Bool
-    {
+    /// - Parameters:
+    ///   - isNeededInISR: True if the partition rejects writes until another replica joins the ISR, or if the leader is
+    ///     the only member of the ISR.
+    ///   - lacksRecords: True if the follower is outside the ISR and has damaged or unreliable records. Its fetch would
+    ///     acknowledge these records, so the follower waits for as long as a replacement can be built.
+    public mutating func admitFetch(
+        from logEnd: Offset, isNeededInISR: Bool, lacksRecords: Bool = false, now: Instant
+    ) -> Bool {
         if let leaderHighWatermark, logEnd < leaderHighWatermark { return true }
-        if isOutsideISR, obstacle == nil, !isBelowMinISR {
+        if lacksRecords, obstacle == nil { return false }
+        if isOutsideISR, obstacle == nil, !isNeededInISR {
             let current = delay ?? Delay(start: now, logEnd: logEnd, leaderIdleAt: now)
             delay = current
             if now < current.end { return false }

@@ -151,7 +151,7 @@ struct MissingRecordsTests {
         var (test, other) = (try written(), try written())
         try restart(&test, stop)
         try restart(&test, stop) { try inflict(damage, on: $0) }
-        #expect(test.log.loss?.refetchOffset == nil)
+        #expect(test.log.loss?.unreliableOffset == nil)
         for _ in 0..<2 {
             #expect(test.log.health.missingRanges.map(\.offsets) == damage.missing)
             #expect(test.log.logStartOffset == 0 && test.log.logEndOffset == 17)
@@ -341,7 +341,7 @@ struct MissingRecordsTests {
     }
 
     @Test
-    func `a follower must refetch a transactional log if no snapshot follows the missing records`()
+    func `a follower must rebuild a transactional log if no snapshot follows the missing records`()
         throws
     {
         var test = try written()
@@ -351,7 +351,7 @@ struct MissingRecordsTests {
                 try system.remove(path(base, .producerSnapshot))
             }
         }
-        #expect(test.log.loss?.refetchOffset == 4)
+        #expect(test.log.loss?.unreliableOffset == 4)
     }
 
     @Test(arguments: 0..<30)

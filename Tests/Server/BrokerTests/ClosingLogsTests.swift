@@ -79,7 +79,7 @@ struct ClosingLogsTests {
     }
 
     @Test func `a clean shutdown keeps the guard of a directory with an incomplete log`() throws {
-        try shard.replicaManager.partitionsInOrder[3].log.markUnreliable(from: 0)
+        try shard.replicaManager.partitionsInOrder[3].log.markIncomplete()
         stop()
         #expect(try directory.cleanShutdown() != nil && directory.kafkaGuard.exists)
     }

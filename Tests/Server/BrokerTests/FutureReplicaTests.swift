@@ -13,14 +13,39 @@ import Testing
 struct FutureReplicaTests {
     private let compacted = ["log.cleanup.policy=compact"]
 
-    @Test func `a replica resync does not start without enough free disk space`() throws {
+    @Test func `a rebuild does not start without enough free disk space`() throws {
         let replica = try VirtualReplica(3, compacted)
         replica.lead(by: 2, in: 1)
+        replica.partition.addCorruptRange(CorruptRange(from: 1, to: 2))
         replica.disk.free = replica.partition.log.size
-        #expect(!replica.partition.beginResync())
+        #expect(!replica.partition.repairByRebuild())
         #expect(replica.partition.future == nil)
         replica.disk.free = 1 << 40
-        #expect(replica.partition.beginResync())
+        #expect(replica.partition.repairByRebuild())
+    }
+
+    @Test func `a follower keeps its unreliable records while it builds their replacement`() throws {
+        let replica = try VirtualReplica(3)
+        try replica.partition.log.markUnreliable(1..<3)
+        replica.lead(by: 2, in: 1)
+        replica.partition.applyLeaderHighWatermark(3, logStart: 0)
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.lifecycle.state == .building(.leader))
+        #expect(replica.partition.log.logEndOffset == 3 && replica.partition.log.health.isIncomplete)
+        replica.lead(by: 1, in: 2)
+        #expect(replica.partition.lifecycle.state == .serving)
+        #expect(replica.partition.log.logEndOffset == 3 && replica.partition.log.health.isWhole)
+    }
+
+    @Test(arguments: [1, 2] as [LeaderEpoch])
+    func `only the current leader's response truncates a follower`(epoch: LeaderEpoch) throws {
+        let replica = try VirtualReplica(3)
+        replica.lead(by: 2, in: 2)
+        try replica.partition.truncate(
+            after: OffsetAndEpoch(offset: 1, epoch: 0), leaderStart: 0,
+            from: PartitionLeadership(leader: 2, epoch: epoch))
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.log.logEndOffset == (epoch == 2 ? 1 : 3))
     }
 
     /// The future replica is deleted because the other logs in its directory need the space.
@@ -33,7 +58,7 @@ struct FutureReplicaTests {
         if isMove {
             replica.partition.move(to: replica.directories[1])
         } else {
-            #expect(replica.partition.beginResync())
+            #expect(replica.partition.repairByRebuild())
         }
         replica.loop.run(.milliseconds(10))
         #expect(try replica.leftoverDirectories().count == 1)
@@ -74,7 +99,7 @@ struct FutureReplicaTests {
         let replica = try VirtualReplica(3)
         replica.disk.fault = { tried, path in
             let isName = path == "/other" || path.hasPrefix("/other/orders-0.")
-            let isLast = replica.partition.isSwappingLog && !replica.disk.exists("/data/orders-0")
+            let isLast = replica.partition.lifecycle.isSwapping && !replica.disk.exists("/data/orders-0")
             return tried == operation && isName && isLast ? .failed : nil
         }
         replica.partition.move(to: replica.directories[1])
@@ -168,11 +193,13 @@ struct FutureReplicaTests {
         #expect(replica.partition.highWatermark == 6)
     }
 
-    @Test func `a log directory move completes across a resync and a leader change`() throws {
+    @Test func `a log directory move completes across a rebuild and a leader change`() throws {
         let replica = try VirtualReplica(3, compacted)
         replica.lead(by: 2, in: 1)
         replica.partition.move(to: replica.directories[1])
-        #expect(replica.partition.beginResync())
+        replica.partition.addCorruptRange(CorruptRange(from: 1, to: 2))
+        #expect(replica.partition.repairByRebuild())
+        #expect(replica.partition.lifecycle.source == .leader)
         replica.loop.run(.seconds(2))
         replica.lead(by: 3, in: 2)
         replica.loop.run(.seconds(10))
@@ -203,9 +230,9 @@ struct UnrepairedCorruptRangeTests {
         #expect(replica.partition.corruptRanges == [])
     }
 
-    @Test func `a corrupt range is rechecked when a leader change interrupts the resync`() throws {
+    @Test func `a corrupt range is rechecked when a leader change interrupts the rebuild`() throws {
         let replica = try replica()
-        #expect(replica.partition.beginResync())
+        #expect(replica.partition.repairByRebuild())
         replica.lead(by: 3, in: 2)
         replica.loop.run(.seconds(10))
         #expect(replica.partition.future == nil)

@@ -224,7 +224,7 @@ struct SetAsideStorageTests {
 
     @Test(arguments: [true, false])
     func
-        `a raised leader epoch that no manifest covers is lowered by the only replica, and otherwise fetched again`(
+        `a raised leader epoch that no manifest covers is lowered, and stays unreliable if other replicas exist`(
             isOnlyReplica: Bool
         ) throws
     {
@@ -232,9 +232,10 @@ struct SetAsideStorageTests {
         test.removeManifest()
         test.flipBit(2, ofByte: 15, inBatches: [10, 11])
         try test.restart()
-        if isOnlyReplica { #expect(try test.log.repairLeaderEpochs(above: LeaderEpoch(3))) }
-        try test.log.markForRefetch(epochsAbove: LeaderEpoch(3))
-        #expect(test.log.loss?.refetchOffset == (isOnlyReplica ? nil : Offset(20)))
+        try test.log.setHasOtherReplicas(!isOnlyReplica)
+        #expect(try test.log.lowerLeaderEpochs(above: LeaderEpoch(3)))
+        #expect(try test.offsets() == all && test.log.latestEpoch ?? .none <= LeaderEpoch(3))
+        #expect(test.log.loss?.unreliableOffset == (isOnlyReplica ? nil : Offset(20)))
     }
 
     @Test func `a leader epoch that the checkpoint file lists is kept when the metadata is older`()
@@ -242,9 +243,8 @@ struct SetAsideStorageTests {
     {
         let test = try SetAsideLog()
         try test.restart()
-        #expect(try !test.log.repairLeaderEpochs(above: LeaderEpoch(1)))
-        try test.log.markForRefetch(epochsAbove: LeaderEpoch(1))
-        #expect(test.log.loss?.refetchOffset == nil && test.log.latestEpoch == LeaderEpoch(2))
+        #expect(try !test.log.lowerLeaderEpochs(above: LeaderEpoch(1)))
+        #expect(test.log.loss?.unreliableOffset == nil && test.log.latestEpoch == LeaderEpoch(2))
     }
 
     @Test func `a persisted log start offset survives a power loss until a truncation lowers it`()
@@ -275,7 +275,7 @@ struct SetAsideStorageTests {
         try test.restart()
         #expect(try test.offsets() == all.filter { $0 / 2 != Int64(index) })
         #expect(test.log.logEndOffset == Offset(24))
-        #expect(test.log.loss?.refetchOffset == Offset(Int64(index) * 2))
+        #expect(test.log.loss?.unreliableOffset == Offset(Int64(index) * 2))
         #expect(test.log.health.isIncomplete)
         let entry = try #require(try test.store.entries().first).entry
         #expect(entry.impact == .committed)
@@ -341,7 +341,7 @@ struct SetAsideStorageTests {
         test.disk.losePower()
         try test.restart()
         #expect(try test.offsets() == all.filter { $0 / 2 != 5 })
-        #expect(test.log.loss?.refetchOffset == Offset(10))
+        #expect(test.log.loss?.unreliableOffset == Offset(10))
     }
 
     @Test(arguments: [true, false])

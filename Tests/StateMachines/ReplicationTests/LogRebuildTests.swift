@@ -15,7 +15,7 @@ struct LogRebuildTests {
 
     /// Returns whether the follower may fetch, for each pair of a log end offset and a time in seconds.
     private func admissions(_ rebuild: inout LogRebuild, _ fetches: [(Offset, Int64)]) -> [Bool] {
-        fetches.map { rebuild.admitFetch(from: $0, isBelowMinISR: false, now: at($1)) }
+        fetches.map { rebuild.admitFetch(from: $0, isNeededInISR: false, now: at($1)) }
     }
 
     @Test func `a gap before a batch and a gap inside a batch are both found`() {
@@ -44,7 +44,7 @@ struct LogRebuildTests {
                 rebuild.leaderResponded(highWatermark: committed, logEnd: logEnd, now: now)
                 logEnd = committed
             }
-            return rebuild.admitFetch(from: logEnd, isBelowMinISR: false, now: now)
+            return rebuild.admitFetch(from: logEnd, isNeededInISR: false, now: now)
         }
     }
 
@@ -76,9 +76,9 @@ struct LogRebuildTests {
         #expect(admissions(&rebuild, [(200, 2)]) == [true])
     }
 
-    @Test func `a follower joins the ISR at once if the ISR is below its minimum size`() {
+    @Test func `a follower joins the ISR at once if the ISR needs that follower`() {
         var rebuild = lagging()
-        let isAdmitted = rebuild.admitFetch(from: 100, isBelowMinISR: true, now: at(0))
+        let isAdmitted = rebuild.admitFetch(from: 100, isNeededInISR: true, now: at(0))
         #expect(isAdmitted)
         #expect(admissions(&rebuild, [(100, 1)]) == [true])
     }
@@ -103,6 +103,16 @@ struct LogRebuildTests {
         rebuild.attemptStarted(now: at(1))
         #expect(rebuild.obstacle == nil)
         #expect(admissions(&rebuild, [(100, 1)]) == [true])
+    }
+
+    @Test func `a follower that lacks records stays out of the ISR until an obstacle arises`() {
+        var rebuild = lagging()
+        func admits(_ logEnd: Offset) -> Bool {
+            rebuild.admitFetch(from: logEnd, isNeededInISR: true, lacksRecords: true, now: at(3_600))
+        }
+        #expect([admits(99), admits(100)] == [true, false])
+        rebuild.setObstacle(.noSpace)
+        #expect(admits(100))
     }
 
     @Test func `an attempt starts only after the log has caught up`() {

@@ -1,4 +1,4 @@
-internal import Model
+public import Model
 internal import Ports
 internal import ProducerState
 
@@ -33,7 +33,7 @@ public struct CleanedSegment: Sendable {
     var producers: ProducerStateTable?
 
     /// The offsets of the segments that this segment replaces.
-    var offsets: Range<Offset> { segmentInfo.baseOffset..<segmentInfo.nextOffset }
+    public var offsets: Range<Offset> { segmentInfo.baseOffset..<segmentInfo.nextOffset }
 
     private static let indexes = SegmentRewriter.kinds.filter { $0 != .log }
 

@@ -104,7 +104,9 @@ extension LogLoader {
                     .committed)
                 log.recoveryReport.skippedOffsets.append(damage.offsets)
             }
-            if !salvage.acceptsLoss { try log.markUnreliable(from: parts[0].damage.start.offset) }
+            if !salvage.acceptsLoss {
+                try log.markUnreliable(parts[0].damage.start.offset..<log.logEndOffset)
+            }
             try replace(parts, in: segment)
         }
         return !replacements.isEmpty

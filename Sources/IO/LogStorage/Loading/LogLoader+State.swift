@@ -169,7 +169,7 @@ extension LogLoader {
             }
         }
         try log.findUndecidedOffsets(now: now)
-        try log.refetchIfTransactionsAreUnknown(snapshotLimit: replayStart)
+        try log.markIfTransactionsAreUnknown(snapshotLimit: replayStart)
     }
 
     /// Returns false if the transactions that are open at the start of a segment are unknown, because a rebuilt

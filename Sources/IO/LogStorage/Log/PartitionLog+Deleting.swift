@@ -33,8 +33,10 @@ extension PartitionLog {
 
     /// Deletes the oldest segments that exceed `retention.ms` or `retention.bytes` and lie below `highWatermark`. An
     /// expired active segment is rolled first. Returns nil if no segment is deleted.
+    ///
+    /// - Parameter isPermitted: Receives the offsets of the expired segments, and returns false to keep them.
     public func deleteOldSegments(
-        highWatermark: Offset, now: Timestamp
+        highWatermark: Offset, now: Timestamp, isPermitted: (Range<Offset>) -> Bool = { _ in true }
     ) throws(LogError) -> SegmentRemoval? {
         try checkOpen()
         // If the log has remote segments, they must expire first, because they hold the oldest records.
@@ -43,7 +45,9 @@ extension PartitionLog {
             age: configuration.retentionAge, bytes: configuration.retentionBytes,
             highWatermark: highWatermark, now: now
         ) { segment throws(LogError) in now - (try segment.newestTime()) }
-        guard count > 0, count < segments.count else { return nil }
+        guard count > 0, count < segments.count,
+            isPermitted(segments[0].baseOffset..<segments[count].baseOffset)
+        else { return nil }
         try advanceLogStart(to: max(logStartOffset, segments[count].baseOffset))
         return try delete(first: count)
     }

@@ -11,30 +11,23 @@ internal import Records
 extension PartitionLog {
     /// The maximum number of batches whose epochs are repaired.
     private static let repairedEpochsMax = 64
-    /// Lowers the corrupt leader epochs of the log's last batches to at most `current`. Returns true after a repair.
+
+    /// Gives the log's last batches the preceding leader epoch if their own epochs exceed `current` and may be corrupt.
+    /// A leader would reject every fetch with such an epoch. Returns true if a batch has changed.
     ///
-    /// Lowering a valid epoch could hide a divergence from other replicas, so call this only for a partition that has
-    /// no other replica.
-    public func repairLeaderEpochs(above current: LeaderEpoch) throws(LogError)
-        -> Bool
-    {
+    /// The lower epoch could hide a divergence from another replica. If other replicas exist, this method therefore
+    /// marks the batches as unreliable first.
+    public func lowerLeaderEpochs(above current: LeaderEpoch) throws(LogError) -> Bool {
         guard let first = firstEpoch(above: current), isUnconfirmed(first),
             let batches = try lastBatches(from: first.startOffset)
         else { return false }
-        let previous = epochs.entries.last { $0.epoch <= current }?.epoch ?? .zero
-
-        var repaired: [LeaderEpoch] = []
-        for (_, _, header) in batches {
-            let (stored, lowest) = (header.partitionLeaderEpoch, repaired.last ?? previous)
-            let candidates = (0..<31).map { LeaderEpoch(stored.rawValue ^ (1 << $0)) }
-            let epoch = candidates.filter { $0 >= lowest && $0 <= current }.min() ?? lowest
-            repaired.append(epoch)
-        }
+        let epoch = epochs.entries.last { $0.epoch <= current }?.epoch ?? .zero
+        if manifestHead.hasOtherReplicas { try markUnreliable(first.startOffset..<logEndOffset) }
         try forgetSpans(
             from: batches[0].segment, at: batches[0].position, batches[0].header.baseOffset)
         epochs.truncateEnd(at: first.startOffset)
         flushState.epochsChanged += 1
-        for ((segment, position, header), epoch) in zip(batches, repaired) {
+        for (segment, position, header) in batches {
             let patch = BatchHeaderRepair.Patch(
                 position..<position + header.sizeInBytes,
                 at: RecordBatchHeader.FieldOffset.partitionLeaderEpoch,
@@ -60,14 +53,6 @@ extension PartitionLog {
             segment.spans.setAborted(try segment.transactionIndex.transactions())
         }
         flushState.generation += 1
-    }
-
-    /// Sets `refetchOffset` to the first batch whose leader epoch exceeds `current` and may be corrupt, so that a
-    /// follower sets these batches aside and fetches them again. The leader would reject every fetch with such an
-    /// epoch.
-    public func markForRefetch(epochsAbove current: LeaderEpoch) throws(LogError) {
-        guard let first = firstEpoch(above: current), isUnconfirmed(first) else { return }
-        try markUnreliable(from: first.startOffset)
     }
 
     /// True if a leader epoch may begin within a damaged range, although the leader epoch cache does not show it.

@@ -28,10 +28,18 @@ extension PartitionLog {
                         firstUndecidedOffset: damage.firstUndecidedOffset))
             }
         }
-        return ReplicaHealth(
+        var health = ReplicaHealth(
             loss: loss, damagedRanges: ranges.filter { $0.offsets.upperBound > logStartOffset },
             corruptRanges: corruptRanges.filter { $0.to > logStartOffset },
             unconfirmedGaps: unconfirmedGaps)
+        (health.hasMissedCompaction, health.isRepairedByRebuild) = (needsRebuild, isRepairedByRebuild)
+        return health
+    }
+
+    /// The source of `health.isRepairedByRebuild`, which the log's owner maintains.
+    public var isRepairedByRebuild: Bool {
+        get { local.isRepairedByRebuild }
+        set { local.isRepairedByRebuild = newValue }
     }
 
     /// The source of `health.corruptRanges`, which the log's owner maintains. Reading it does not examine the segments.
@@ -46,35 +54,50 @@ extension PartitionLog {
         set { local.loss = newValue }
     }
 
-    /// Durably records that the records from `offset` on are unreliable, so that a follower fetches them again.
-    public func markUnreliable(from offset: Offset) throws(LogError) {
-        loss = ReplicaHealth.Loss(provenEnd: logEndOffset, refetchOffset: offset).merged(with: loss)
+    /// Durably records that the records at `offsets` are unreliable, so that a follower rebuilds its log.
+    public func markUnreliable(_ offsets: Range<Offset>) throws(LogError) {
+        try record(
+            ReplicaHealth.Loss(provenEnd: offsets.upperBound, unreliableOffset: offsets.lowerBound))
+    }
+
+    /// Durably records that the log may lack acknowledged records at its end.
+    public func markIncomplete() throws(LogError) {
+        try record(ReplicaHealth.Loss(provenEnd: logEndOffset))
+    }
+
+    private func record(_ found: ReplicaHealth.Loss) throws(LogError) {
+        loss = found.merged(with: loss)
         try local.storeManifestIfPossible(by: .now)
     }
 
-    /// Copies the `loss` of `source` to this log, which must be a complete copy of `source`. The next flush makes the
-    /// change durable.
-    public func inheritLoss(of source: PartitionLog) throws(LogError) {
-        guard loss != source.loss else { return }
-        loss = source.loss
+    /// Copies `loss` and `needsRebuild` from `source` to this log, which must be a complete replacement of `source`.
+    /// The next flush makes the change durable.
+    ///
+    /// - Parameter isRebuilt: True if this log has the leader's batches in place of the unreliable records.
+    public func inheritHealth(of source: PartitionLog, isRebuilt: Bool) throws(LogError) {
+        try setNeedsRebuild(source.needsRebuild && !isRebuilt)
+        var inherited = source.loss
+        if isRebuilt { inherited?.unreliableOffset = nil }
+        guard loss != inherited else { return }
+        loss = inherited
         if isOnDisk { try local.storeManifest(by: .nextFlush) }
     }
 
-    /// Clears `loss.refetchOffset`, after the log was truncated there or because the replica leads with these records.
-    /// Blocks briefly on disk I/O.
-    public func clearRefetchOffset() throws(LogError) {
-        guard loss?.refetchOffset != nil else { return }
-        // Make the truncation durable first. A power failure could otherwise restore the unreliable records after the
-        // refetch offset has been cleared.
+    /// Clears `loss.unreliableOffset`, because the log no longer has these records or because the replica leads with
+    /// them. Blocks briefly on disk I/O.
+    public func clearUnreliableOffset() throws(LogError) {
+        guard loss?.unreliableOffset != nil else { return }
+        // Make a truncation durable first. A power failure could otherwise restore the unreliable records after the
+        // offset has been cleared.
         try complete(prepareFlush())
-        loss?.refetchOffset = nil
+        loss?.unreliableOffset = nil
         try local.storeWithdrawal(by: .now)
     }
 
     /// Clears `loss`, because the replica has caught up with its leader or has become the leader. The next flush makes
     /// the change durable.
     public func clearLoss() throws(LogError) {
-        try clearRefetchOffset()
+        try clearUnreliableOffset()
         guard loss != nil else { return }
         loss = nil
         if isOnDisk { try local.storeManifestIfPossible(by: .nextFlush) }

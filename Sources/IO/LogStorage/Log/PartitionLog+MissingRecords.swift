@@ -111,12 +111,11 @@ extension PartitionLog {
         throw .file(FileError(.failed, operation: "stat", path: active.path(.log), reason: reason))
     }
 
-    /// Marks the log for a refetch if the replay of the producer state has skipped missing records, and the log has
-    /// transactional producers. The state of the transactions is then unreliable, so a follower fetches the log again
-    /// from the first skipped offset.
+    /// Marks the log as unreliable if the replay of the producer state has skipped missing records, and the log has
+    /// transactional producers. The state of the transactions is then unreliable, so a follower rebuilds its log.
     ///
     /// - Parameter limit: The highest offset from which the replay was allowed to start.
-    func refetchIfTransactionsAreUnknown(snapshotLimit limit: Offset) throws(LogError) {
+    func markIfTransactionsAreUnknown(snapshotLimit limit: Offset) throws(LogError) {
         let replayStart = snapshots.last { $0 <= limit } ?? .none
         guard
             let skipped = health.missingRanges.first(where: { $0.offsets.upperBound > replayStart }
@@ -125,7 +124,7 @@ extension PartitionLog {
                 $0.coordinatorEpoch >= 0 || $0.transactionFirstOffset != nil
             }) == true
         else { return }
-        try markUnreliable(from: skipped.offsets.lowerBound)
+        try markUnreliable(skipped.offsets.lowerBound..<logEndOffset)
     }
 
     // MARK: Replacement

@@ -161,7 +161,7 @@ extension PartitionLog {
     /// `earliestOffset` does not change. An expired active segment is rolled, so that it can be uploaded.
     public func deleteUploadedSegments(
         below uploadedEnd: Offset, age: Duration?, bytes: Int64?, highWatermark: Offset,
-        now: Timestamp
+        now: Timestamp, isPermitted: (Range<Offset>) -> Bool = { _ in true }
     ) throws(LogError) -> SegmentRemoval? {
         try checkOpen()
         guard cleaning == nil, !lacksProducerState else { return nil }
@@ -170,7 +170,9 @@ extension PartitionLog {
         ) { segment throws(LogError) in try segment.ageForLocalRetention(at: now) }
         let count = segments.dropLast().prefix(expired).prefix { $0.nextOffset <= uploadedEnd }
             .count
-        guard count > 0 else { return nil }
+        guard count > 0, isPermitted(segments[0].baseOffset..<segments[count].baseOffset) else {
+            return nil
+        }
         try markTiered()
         try saveEpochsBeforeDeletion()
         try saveProducersBeforeDeletion(below: segments[count], now: now)

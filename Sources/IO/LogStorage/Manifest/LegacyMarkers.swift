@@ -55,7 +55,7 @@ struct LegacyMarkers {
         head.isRecoveryPointStale = numbers["cut"] != nil
         head.retained = retained
         head.loss = values("gap", count: 1).map { $0[0] }.min().map {
-            ReplicaHealth.Loss(provenEnd: $0, refetchOffset: $0)
+            ReplicaHealth.Loss(provenEnd: $0, unreliableOffset: $0)
         }
     }
 

@@ -25,6 +25,8 @@ final class LocalLog {
     }
     /// The ranges that the scrubber checks or repairs.
     var corruptRanges: [CorruptRange] = []
+    /// True if a rebuild of the log is to repair the `corruptRanges`.
+    var isRepairedByRebuild = false
     /// The marker files of an earlier version, until a durable manifest has replaced them.
     var legacyMarkers: [String] = []
 

@@ -30,12 +30,12 @@ extension Partition {
     /// the log any more complete.
     ///
     /// No checksum covers the base offset and the leader epoch of a batch, so a damaged log can look longer than an
-    /// intact log. The summary therefore ends at the refetch offset, and before any epoch above the current leader
-    /// epoch.
+    /// intact log. The summary therefore ends before any unreliable record, and before any epoch above the current
+    /// leader epoch.
     func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }
-        let limits = [log.loss?.refetchOffset, impossibleEpoch?.startOffset]
+        let limits = [log.loss?.unreliableOffset, impossibleEpoch?.startOffset]
         let trustedEnd = limits.compactMap { $0 }.reduce(log.logEndOffset, min)
         var end = trustedEnd
         for entry in log.epochEntries.reversed() where entry.startOffset < end {

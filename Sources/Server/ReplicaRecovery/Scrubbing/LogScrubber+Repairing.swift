@@ -146,7 +146,7 @@ extension LogScrubber {
             reportRepair(of: corruption.path, in: partition)
             watchDamagedRanges(of: partition.key)
         case .failed(let cause, let mismatch):
-            if let mismatch, beginResync(run, corruption, after: mismatch) {
+            if let mismatch, beginRebuild(run, corruption, after: mismatch) {
                 context.node.log.info(
                     "repairCopiesLog", ["partition": partition.name, "file": corruption.path])
                 break
@@ -183,9 +183,9 @@ extension LogScrubber {
         context.node.log.info("segmentRepaired", ["partition": partition.name, "file": path])
     }
 
-    /// Starts to refetch the log from the leader after an in-place repair has rejected the other replicas' batches. A
-    /// refetch helps if the log has lost a leader epoch, or if the corrupt range is missing or in a compacted segment.
-    private func beginResync(
+    /// Starts to rebuild the log from the leader after an in-place repair has rejected the other replicas' batches. A
+    /// rebuild helps if the log has lost a leader epoch, or if the corrupt range is missing or in a compacted segment.
+    private func beginRebuild(
         _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption,
         after mismatch: SegmentRepair.Mismatch
     ) -> Bool {
@@ -194,7 +194,7 @@ extension LogScrubber {
         else {
             return false
         }
-        return run.partition.beginResync()
+        return run.partition.repairByRebuild()
     }
 
     private func isCompacted(_ run: SegmentScrub) -> Bool {

@@ -203,13 +203,10 @@ final class SegmentRepair {
     private func swapIn(_ group: CleanedSegment) {
         guard !partition.isOffline else { return abort(because: "the replica is offline") }
         do throws(LogError) {
-            let removal = try partition.log.replaceSegments(
-                group, of: job, now: context.loop.wallTime)
-            guard let removal else {
+            guard try partition.replaceSegments(group, of: job, .repair) else {
                 discard()
                 return end(.closed)
             }
-            partition.segmentsReplaced(removal)
             step()
         } catch {
             abort(because: error.description)

@@ -53,7 +53,7 @@ struct InterruptedSwaps {
             defer { future.closeWithoutSync() }
             // A future log that was never synced has no topic ID, and becomes a stray log.
             guard future.topicID != nil else { return }
-            try future.markUnreliable(from: future.logEndOffset)
+            try future.markIncomplete()
         } catch .file(let error) {
             throw error
         } catch {

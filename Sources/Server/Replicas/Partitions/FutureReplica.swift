@@ -9,59 +9,27 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// A copy of a replica that is being moved to another log directory of this broker (KIP-113). The future log follows
-/// the current log and replaces it once it has caught up, as with Kafka's `ReplicaAlterLogDirsThread`. Confined to the
-/// partition's event loop.
-///
-///     copying ── caught up and synced ─▶ closing: no appends ── synced ─▶ replaces the current log
-///        └──────── cancelled, disk full, directory failed, partition removed ─▶ stopped
+/// The driver that writes the replacement of a replica's log, for a move to another log directory (KIP-113) or for a
+/// rebuild. The future log follows the current log and replaces it once it has caught up, as with Kafka's
+/// `ReplicaAlterLogDirsThread`. The partition's `ReplicaLifecycle` has the state. Confined to the partition's loop.
 ///
 /// The source directory's background thread reads one chunk at a time, and the event loop appends it to the future log.
 /// The partition blocks appends between the last chunk and the swap. Producers wait, and fetchers retry. If the target
 /// directory fills up, the copy is deleted so that it does not block other writes to that directory.
 ///
-/// A resync and a rebuild also use a future replica. In these cases, the first section of the copy is fetched from the
-/// leader.
+/// In a rebuild, the `ReplicaRebuilder` first supplies the leader's batches.
 package final class FutureReplica {
     /// The chunk size in bytes. The swap starts only when the copy lags by at most this much.
     static let chunkBytesMax = 1 << 20
     static let retryBackoff = Duration.seconds(1)
 
-    enum Purpose {
-        /// A move between log directories, which copies only the local log.
-        case move
-        /// The repair of a corrupt range that cannot be repaired in place.
-        case resync(ReplicaResync)
-        /// The replacement of a log that has missed a compaction.
-        case rebuild(ReplicaRebuilder)
-
-        var rebuilder: ReplicaRebuilder? {
-            if case .rebuild(let rebuilder) = self { rebuilder } else { nil }
-        }
-
-        /// The offset from which the copy takes its records from the local log.
-        var leaderSectionEnd: Offset {
-            switch self {
-            case .move: .zero
-            case .resync(let resync): resync.end
-            case .rebuild(let rebuilder): rebuilder.leaderSectionEnd
-            }
-        }
-    }
-
-    private enum State {
-        case copying
-        case closing
-        case stopped
-    }
-
     package let directory: LogDirectoryHandle
     package let log: PartitionLog
     private unowned let partition: Partition
     private let loop: any EventLoop
-    private var state = State.copying
-    let purpose: Purpose
-    private var hasFetchedLeaderRange = false
+    /// The rebuild that supplies the first section of the future log, or nil if only the local log is copied.
+    let rebuilder: ReplicaRebuilder?
+    private var isStopped = false
     /// True while the future log waits for corrupt source data to be repaired.
     private var waitsForRepair = false
     /// Incremented when the source log changes in a way that invalidates a chunk in flight.
@@ -69,9 +37,9 @@ package final class FutureReplica {
 
     init(
         _ log: PartitionLog, in directory: LogDirectoryHandle, of partition: Partition,
-        for purpose: Purpose
+        for rebuilder: ReplicaRebuilder?
     ) {
-        self.purpose = purpose
+        self.rebuilder = rebuilder
         self.log = log
         self.directory = directory
         self.partition = partition
@@ -81,25 +49,25 @@ package final class FutureReplica {
     /// The number of offsets by which the future log lags behind the current log.
     package var lag: Int64 { max(0, partition.log.logEndOffset - log.logEndOffset) }
 
-    package var isMove: Bool { if case .move = purpose { true } else { false } }
-    var resync: ReplicaResync? { if case .resync(let resync) = purpose { resync } else { nil } }
+    package var isMove: Bool { directory !== partition.directory }
+
+    /// True until the swap begins or the future replica stops.
+    private var isCopying: Bool { !isStopped && !partition.lifecycle.isSwapping }
 
     func start() { step() }
 
     /// Stops copying to the future log. The results of operations in flight are ignored.
     func stop() {
-        state = .stopped
-        resync?.reader.close()
-        purpose.rebuilder?.attemptEnded()
+        isStopped = true
+        rebuilder?.attemptEnded()
     }
 
     /// Handles a truncation of the source log, or its restart at another offset.
     func sourceChanged() {
         // The local records that were to follow the section fetched from the leader may have been truncated.
-        guard resync == nil else { return abandonResync() }
-        guard isMove else { return partition.endMove() }
+        guard rebuilder == nil else { return partition.abandonCopyFromLeader() }
         generation += 1
-        guard state == .copying else { return }
+        guard isCopying else { return }
         let source = partition.log
         withTargetLog { () throws(LogError) in
             if log.logEndOffset > source.logEndOffset {
@@ -111,7 +79,7 @@ package final class FutureReplica {
     // MARK: Copying
 
     private func step() {
-        guard state == .copying, !partition.isOffline else { return }
+        guard isCopying, !partition.isOffline else { return }
         guard !directory.isFull else { return handleTargetFull() }
         let source = partition.log
         withTargetLog { () throws(LogError) in
@@ -127,8 +95,7 @@ package final class FutureReplica {
                     return sync(ticket, coversSource: false)
                 }
             }
-            if let resync, !hasFetchedLeaderRange { return fetch(resync) }
-            if purpose.rebuilder?.continueLeaderSection(of: self) == true { return }
+            if rebuilder?.continueLeaderSection(of: self) == true { return }
             guard next < source.logEndOffset else { return try syncBeforeSwap() }
             guard let slice = withSourceLog(readChunk) else { return }
             guard !slice.isEmpty else { return scheduleStep(after: Self.retryBackoff) }
@@ -137,7 +104,7 @@ package final class FutureReplica {
     }
 
     /// The next offset to copy from the source log.
-    private var next: Offset { max(log.logEndOffset, purpose.leaderSectionEnd) }
+    private var next: Offset { max(log.logEndOffset, rebuilder?.leaderSectionEnd ?? .zero) }
 
     private func readChunk() throws(LogError) -> LogSlice {
         try partition.log.read(
@@ -159,7 +126,7 @@ package final class FutureReplica {
     }
 
     private func handleChunk(_ bytes: Result<SharedBytes, LogError>, _ began: Int) {
-        guard state == .copying, !partition.isOffline else { return }
+        guard isCopying, !partition.isOffline else { return }
         // If the source log was truncated during the read, the bytes may be stale.
         guard began == generation else { return step() }
         switch bytes {
@@ -176,7 +143,7 @@ package final class FutureReplica {
     /// Delays the next step after a chunk of `count` bytes to enforce `replica.alter.log.dirs.io.max.bytes.per.second`.
     /// A long wait reads the rate again every second, so that raising or removing the throttle ends the wait.
     private func throttle(_ count: Int, copiedAt start: Instant) {
-        guard state == .copying else { return }
+        guard isCopying else { return }
         let rate = partition.context.brokerSettings.int(
             "replica.alter.log.dirs.io.max.bytes.per.second")
         guard rate < .max, rate > 0 else { return scheduleStep(after: .zero) }
@@ -196,32 +163,6 @@ package final class FutureReplica {
     }
 
     // MARK: Fetching from the leader
-
-    private func fetch(_ resync: ReplicaResync) {
-        guard partition.role == .follower(of: resync.leader),
-            partition.assigned.leaderEpoch == resync.epoch
-        else {
-            // Each replica compacts independently, so data from two different leaders must not be combined.
-            return abandonResync()
-        }
-        resync.reader.read(from: log.logEndOffset, at: resync.leader) { [weak self] result in
-            guard let self, self.state == .copying, !self.partition.isOffline else { return }
-            switch result {
-            case .success(let bytes):
-                let end = self.appendFromLeader(bytes, below: resync.end)
-                self.hasFetchedLeaderRange = end == resync.end
-            case .failure(let rejection) where rejection.isRetriable:
-                self.scheduleStep(after: Self.retryBackoff)
-            case .failure: self.partition.endResync()
-            }
-        }
-    }
-
-    /// Abandons the resync and makes the scrubber re-examine the corrupt ranges.
-    private func abandonResync() {
-        partition.endResync()
-        partition.retryUnrepairedRanges()
-    }
 
     /// Appends the leader's batches that begin below `end`, and schedules the next step. Returns the offset, at most
     /// `end`, below which the future log now has all of the leader's batches. Returns nil if it has made no progress.
@@ -267,7 +208,7 @@ package final class FutureReplica {
     private func synced(
         _ ticket: FlushRequest, _ failure: FileError?, _ began: Int, coversSource: Bool
     ) {
-        guard state != .stopped, !partition.isOffline else { return }
+        guard !isStopped, !partition.isOffline else { return }
         withTargetLog { () throws(LogError) in
             if let failure { throw .file(failure.asSyncFailure) }
             guard began == generation else { return step() }
@@ -280,7 +221,7 @@ package final class FutureReplica {
     /// none remain.
     private func catchUpAndSwap() throws(LogError) {
         let source = partition.log
-        guard state == .copying else {
+        guard isCopying else {
             // Records can be deleted until the moment of the swap, and they must stay deleted after a power loss.
             guard try !log.inheritStartOffset(of: source) else { return try syncBeforeSwap() }
             let left = withSourceLog { () throws(LogError) in
@@ -294,8 +235,7 @@ package final class FutureReplica {
         let missing = try source.bytes(from: next, upTo: source.logEndOffset)
         guard missing <= Int64(Self.chunkBytesMax) else { return step() }
         // Appends are blocked from here on. The remaining records were written recently, so they are read on the loop.
-        state = .closing
-        partition.blockAppends()
+        guard partition.blockAppends() else { return scheduleStep(after: Self.retryBackoff) }
         while next < source.logEndOffset {
             guard let slice = withSourceLog(readChunk) else { return }
             precondition(!slice.isEmpty, "a read below the log end must return data")
@@ -306,13 +246,12 @@ package final class FutureReplica {
         }
         // The section fetched from the leader may end before the local log end offset if no local records follow it.
         guard log.logEndOffset == source.logEndOffset else {
-            purpose.rebuilder?.fail(.failure("the leader's batches end before the local log"))
-            return partition.endResync()
+            rebuilder?.fail(.failure("the leader's batches end before the local log"))
+            return partition.abandonCopyFromLeader()
         }
         if source.isOnDisk { try log.createFiles() }
         try log.inheritRemoteSegments(of: source)
-        try log.inheritLoss(of: source)
-        try log.setNeedsRebuild(source.needsRebuild && purpose.rebuilder == nil)
+        try log.inheritHealth(of: source, isRebuilt: rebuilder != nil)
         try syncBeforeSwap()
     }
 
@@ -335,7 +274,6 @@ package final class FutureReplica {
         partition.storageFailed(error)
         // The directory stays online if it is too full even for a rename, or if a segment was lost. Retry later.
         guard !partition.directory.isOffline else { return }
-        state = .copying
         scheduleStep(after: Self.retryBackoff)
     }
 
@@ -343,8 +281,8 @@ package final class FutureReplica {
     /// offline. The scrubber repairs the data from another replica.
     private func waitForRepair(_ error: LogError) {
         // The next attempt of a rebuild takes the corrupt records from the leader.
-        guard purpose.rebuilder == nil else {
-            return partition.reportFailure(of: purpose, in: directory, error)
+        guard rebuilder == nil else {
+            return partition.reportFailure(of: rebuilder, in: directory, error)
         }
         if !waitsForRepair {
             partition.context.node.log.warn(
@@ -352,13 +290,12 @@ package final class FutureReplica {
                 ["partition": partition.name, "to": directory.path, "cause": error])
         }
         waitsForRepair = true
-        state = .copying
         scheduleStep(after: Self.retryBackoff)
     }
 
     private func handleTargetFull() {
-        partition.reportFailure(of: purpose, in: directory, directory.noSpace)
-        partition.endMove()
+        partition.reportFailure(of: rebuilder, in: directory, directory.noSpace)
+        partition.discardReplacement()
     }
 
     /// Runs `body`, which accesses the future log, and treats a failure as one of the target directory. The partition
@@ -375,23 +312,13 @@ package final class FutureReplica {
                 return handleTargetFull()
             }
             // The future log of a rebuild shares its directory with the current log, which must stay online.
-            if purpose.rebuilder == nil || !error.isResourceShortage {
+            if rebuilder == nil || !error.isResourceShortage {
                 // Fail the directory first, so that the future log is kept. After a failed swap, the future log may be
                 // the only log that the next startup finds.
                 partition.replicaManager.failDirectory(directory, error, partition.name)
             }
-            partition.reportFailure(of: purpose, in: directory, error)
+            partition.reportFailure(of: rebuilder, in: directory, error)
             stop()
         }
     }
-}
-
-/// The part of a log that a replica fetches again from the leader, because corruption in compacted segments cannot be
-/// repaired in place.
-struct ReplicaResync {
-    let leader: BrokerID
-    let epoch: LeaderEpoch
-    /// The high watermark when the resync began. No replica has compacted records above it.
-    let end: Offset
-    let reader: ReplicaReader
 }

@@ -111,7 +111,7 @@ package final class LogMaintenance: LogMaintainer {
         guard !context.isClosed, checkingSegments.insert(directory.id).inserted else { return }
         let files = replicaManager.partitions.values.compactMap {
             partition -> (key: PartitionKey, path: String)? in
-            guard partition.directory === directory, !partition.isOffline, !partition.isSwappingLog
+            guard partition.directory === directory, !partition.isOffline, !partition.lifecycle.isSwapping
             else { return nil }
             return partition.log.activeSegmentPath.map { (partition.key, $0) }
         }
@@ -188,7 +188,8 @@ package final class LogMaintenance: LogMaintainer {
             // The log start offset of a mirrored topic follows the source.
             if !partition.isMirrored,
                 let removal = try partition.log.deleteOldSegments(
-                    highWatermark: partition.highWatermark, now: context.loop.wallTime)
+                    highWatermark: partition.highWatermark, now: context.loop.wallTime,
+                    isPermitted: { partition.decideRemoval(of: $0, .retention).isPermitted })
             {
                 handleDeletedSegments(removal, of: partition)
             }

@@ -274,7 +274,7 @@ extension Partition {
 
     /// Appends records that this follower fetched from the leader. Throws if they do not continue the log.
     func appendFetched(_ records: SharedBytes) throws(LogError) {
-        guard !records.isEmpty, !isSwappingLog else { return }
+        guard !records.isEmpty, !lifecycle.isSwapping else { return }
         guard hasSpaceAsFollower(for: records) else { throw directory.noSpace }
         defer {
             // If the disk filled up during the append, only the first of several segments may have been written. If the

@@ -1,7 +1,7 @@
 package import LogStorage
 package import Model
 internal import Ports
-internal import Replication
+package import Replication
 internal import ServerCore
 
 /// The changes of the log's corrupt ranges, and the reactions to lost segment files.
@@ -35,9 +35,10 @@ extension Partition {
     }
 
     /// True while a replica outside the ISR is being repaired. It must not rejoin the ISR until the repair ends.
+    /// During a rebuild, the `ReplicaRebuilder` keeps the replica out of the ISR instead.
     var isBeingRepaired: Bool {
         !corruptRanges.isEmpty && !assigned.inSyncReplicas.contains(context.nodeID)
-            && log.health.isBeingRepaired
+            && !log.isRepairedByRebuild && log.health.isBeingRepaired
     }
 
     package func removeCorruptRange(at offset: Offset) {
@@ -52,8 +53,9 @@ extension Partition {
         replicaManager.corruptionListener?.watchCorruptRanges(of: key)
     }
 
-    /// Marks all corrupt ranges as unrepaired after a resync from the leader was abandoned.
-    func markAllUnrepaired() {
+    /// Marks all corrupt ranges as unrepaired if a rebuild was to repair them, because that rebuild has failed or ended.
+    func markUnrepairedByRebuild() {
+        guard log.isRepairedByRebuild else { return }
         for index in corruptRanges.indices { corruptRanges[index].isUnrepaired = true }
         replicaManager.corruptionListener?.watchCorruptRanges(of: key)
     }
@@ -95,19 +97,25 @@ extension Partition {
             stopsAtGaps: isConsumer && settings.cleaning == nil)
     }
 
-    /// Removes the files that a compaction or a repair has replaced, and requests the flush that adds the new segment
-    /// to the manifest.
-    package func segmentsReplaced(_ removal: SegmentRemoval) {
+    /// Swaps the output of a compaction or a repair into the log, and requests the flush that adds the new segment to
+    /// the manifest. Returns false if the log is unchanged, because the job was closed or must not rewrite the records.
+    package func replaceSegments(
+        _ group: CleanedSegment, of job: SegmentRewriteJob, _ reason: RemovalReason
+    ) throws(LogError) -> Bool {
+        guard decideRemoval(of: group.offsets, reason).isPermitted,
+            let removal = try log.replaceSegments(group, of: job, now: context.loop.wallTime)
+        else { return false }
         replicaManager.maintenance.remove(removal, of: self)
         replicaManager.groupCommit.add(self)
         // A repair may have reloaded the producer state, which then needs the high watermark again.
         log.highWatermarkAdvanced(to: highWatermark)
+        return true
     }
 
     /// Looks for deleted or shortened segment files, which would otherwise go unnoticed until a read opens them. The
     /// loss of the active segment fails the log directory.
     func checkSegmentFiles() {
-        guard !isSwappingLog else { return }
+        guard !lifecycle.isSwapping else { return }
         _ = handleLostSegments()
         do throws(LogError) {
             if !isOffline { try log.checkActiveSegmentFile() }

@@ -63,7 +63,7 @@ extension Partition {
             return DeleteRecordsResult(error: .notEnoughReplicas)
         }
         do throws(LogError) {
-            try deleteRecordsAsLeader(below: offset)
+            try deleteRecordsAsLeader(below: offset, .deleteRecords(below: offset))
         } catch {
             storageFailed(error)
             return DeleteRecordsResult(error: .kafkaStorageError)
@@ -75,8 +75,8 @@ extension Partition {
     }
 
     /// Advances the log start offset, deletes the segments below it, and informs the followers.
-    func deleteRecordsAsLeader(below offset: Offset) throws(LogError) {
-        guard try advanceLogStartDurably(to: offset) else { return }
+    func deleteRecordsAsLeader(below offset: Offset, _ reason: RemovalReason) throws(LogError) {
+        guard try advanceLogStartDurably(to: offset, reason) else { return }
         context.node.log.info("recordsDeleted", ["partition": name, "logStart": offset.rawValue])
         replicaManager.maintenance.removeSegmentsBelowStart(of: self)
         // Without another replica, only the checkpoint file preserves the offset if the manifest is lost.
@@ -107,7 +107,7 @@ extension Partition {
         guard let target = pendingLogStart else { return }
         if target <= highWatermark { pendingLogStart = nil }
         do throws(LogError) {
-            try deleteRecordsAsLeader(below: min(target, highWatermark))
+            try deleteRecordsAsLeader(below: min(target, highWatermark), .deleteRecords(below: target))
         } catch {
             storageFailed(error)
         }
@@ -115,9 +115,11 @@ extension Partition {
 
     /// Advances the log start offset and requests the sync that makes it durable. Returns true if the offset moved.
     @discardableResult
-    func advanceLogStartDurably(to offset: Offset) throws(LogError) -> Bool {
+    func advanceLogStartDurably(to offset: Offset, _ reason: RemovalReason) throws(LogError) -> Bool {
         let previous = log.earliestOffset
-        guard try log.advanceLogStart(to: offset) else { return false }
+        guard offset > previous, decideRemoval(of: previous..<offset, reason).isPermitted,
+            try log.advanceLogStart(to: offset)
+        else { return false }
         try log.persistLogStart(after: previous)
         replicaManager.groupCommit.add(self)
         return true

@@ -9,8 +9,16 @@ internal import Telemetry
 extension Partition {
     /// Truncates the log to the last offset at which it may still match the leader's, after the leader reported a
     /// diverging epoch (KIP-595).
-    func truncate(divergingEpoch: LeaderEpoch, leaderEnd: Offset) throws(LogError) {
-        guard let follower, !isSwappingLog, !isTruncationPending else { return }
+    ///
+    /// - Parameters:
+    ///   - divergence: The diverging epoch of the response, and the end offset of that epoch in the leader's log.
+    ///   - leaderStart: The log start offset of the response.
+    ///   - sender: The leadership to which the request was sent.
+    func truncate(after divergence: OffsetAndEpoch, leaderStart: Offset, from sender: PartitionLeadership)
+        throws(LogError)
+    {
+        guard let follower, !lifecycle.isPaused else { return }
+        let (divergingEpoch, leaderEnd) = (divergence.epoch, divergence.offset)
         let own = log.endOffset(of: divergingEpoch)
         let point = follower.truncationPoint(
             divergingEpoch: divergingEpoch, leaderEnd: leaderEnd, ownEpoch: own.epoch,
@@ -21,14 +29,14 @@ extension Partition {
             replicaManager.followerListener?.followerOffsetsChanged(self)
             return
         }
-        // If a quorum recovery was confirmed without this broker, the leader's retention has resumed. The leader can
-        // then report a divergence above the true offset, so this broker sets its whole log aside (decision 0301). The
-        // exception is a replica in the ISR or the ELR, which has all committed records and must keep them.
+        // If a quorum recovery was confirmed without this broker, the leader's retention has resumed. A leader cannot
+        // compare the records below its log start offset, so this broker sets these records aside too (decision 0301).
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
-        let keepsPrefix = !isUnexamined || isElectable
+        let keepsPrefix = !isUnexamined || point > leaderStart
         let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)
         let impact = impact(ofTruncatingTo: target, leader: follower.leader)
-        try setAside(Removal(reason: .truncation, impact: impact, offset: target)) {
+        let reason = RemovalReason.diverged(sender, mayBeCommitted: impact != nil)
+        try setAside(Removal(reason: reason, impact: impact, offset: target)) {
             [self] destination throws(LogError) in
             if target < highWatermark, mirror == nil {
                 // Without a mirror, committed records diverge only if the leader was elected uncleanly or has lost
@@ -39,6 +47,9 @@ extension Partition {
                         "partition": name, "to": target.rawValue,
                         "highWatermark": highWatermark.rawValue,
                     ])
+            }
+            if target > log.logStartOffset, mayLackSharedRecords(below: target) {
+                try log.markUnreliable(log.logStartOffset..<target)
             }
             try truncate(to: target, movingSegmentsTo: destination)
         }
@@ -55,35 +66,46 @@ extension Partition {
             ])
         _ = try log.truncate(to: target, now: context.loop.wallTime, movingSegmentsTo: destination)
         self.follower?.truncated(to: log.logEndOffset)
-        logTruncated()
+        try logTruncated()
+        startRebuildIfNeeded()
         replicaManager.followerListener?.followerOffsetsChanged(self)
     }
 
     /// Updates the replica after the end of its log was removed.
-    func logTruncated() {
+    func logTruncated() throws(LogError) {
         truncationClassifier.truncated(to: log.logEndOffset)
         removeTruncatedCorruptRanges()
         future?.sourceChanged()
         lowerCheckpointsToLogEnd()
+        syncIfNeeded()
+        try forgetRemovedUnreliableRecords()
+    }
+
+    /// Ends the need for a rebuild if the log no longer has any unreliable record.
+    private func forgetRemovedUnreliableRecords() throws(LogError) {
+        guard let first = log.loss?.unreliableOffset,
+            max(first, log.logStartOffset) >= log.logEndOffset
+        else { return }
+        try log.clearUnreliableOffset()
         syncIfNeeded()
     }
 
     /// Restarts the log at `offset`, the leader's log start offset, because the leader no longer has the records that
     /// this follower needs next.
     func truncateFullyAndStart(at offset: Offset) throws(LogError) {
-        guard !isSwappingLog, !isTruncationPending else { return }
+        guard !lifecycle.isPaused else { return }
         context.node.log.warn(
             "restartedAtLeaderStart",
             ["partition": name, "from": log.logEndOffset.rawValue, "to": offset.rawValue])
         let isEmpty = log.logStartOffset == log.logEndOffset
         if isEmpty || offset > log.logEndOffset || offset < log.logStartOffset {
-            let removal = Removal(
-                reason: .logReset, impact: impact(ofRestartingAt: offset), offset: nil)
+            let removal = removalOfWholeLog(restartingAt: offset, impact: impact(ofRestartingAt: offset))
             return try setAside(removal) { [self] destination throws(LogError) in
                 try restartLog(at: offset, movingSegmentsTo: destination)
             }
         }
-        try advanceLogStartDurably(to: offset)
+        guard let sender = followedLeadership else { return }
+        try advanceLogStartDurably(to: offset, .leaderLogStart(sender, offset))
         // Records that the leader has deleted were committed, so the high watermark may advance.
         if follower?.logStartAdvanced(to: offset) == true { highWatermarkMoved() }
         fetchWatches.recordChange()
@@ -94,6 +116,7 @@ extension Partition {
         defer { updateIfLogRestarted(at: offset) }
         try log.truncateFully(
             andStartAt: offset, now: context.loop.wallTime, movingSegmentsTo: destination)
+        try log.clearUnreliableOffset()
     }
 
     /// Updates the replica if its log was emptied and continues at `offset`. Call this method even if the restart has
@@ -113,14 +136,18 @@ extension Partition {
     /// Applies the high watermark and log start offset from the leader's fetch response.
     func applyLeaderHighWatermark(_ leaderHighWatermark: Offset, logStart: Offset) {
         isLogEndConfirmed = leaderHighWatermark <= log.logEndOffset || isLogEndConfirmed
-        if leaderHighWatermark <= log.logEndOffset, !isTruncationPending { clearLoss() }
+        if leaderHighWatermark <= log.logEndOffset, !lifecycle.isTruncating,
+            log.loss?.unreliableOffset == nil || log.logStartOffset == log.logEndOffset
+        {
+            clearLoss()
+        }
         follower?.endCopyIfComplete(
             leaderHighWatermark: leaderHighWatermark,
             lastEpoch: keepsSourceEpochs ? assigned.leaderEpoch : log.latestEpoch)
         if follower?.applyLeaderHighWatermark(leaderHighWatermark) == true { highWatermarkMoved() }
-        guard logStart > log.earliestOffset, logStart <= highWatermark else { return }
+        guard logStart > log.earliestOffset, logStart <= highWatermark, let sender = followedLeadership else { return }
         do throws(LogError) {
-            try advanceLogStartDurably(to: logStart)
+            try advanceLogStartDurably(to: logStart, .leaderLogStart(sender, logStart))
             fetchWatches.recordChange()
             replicaManager.maintenance.removeSegmentsBelowStart(of: self)
         } catch {

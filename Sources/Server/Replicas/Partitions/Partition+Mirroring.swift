@@ -124,21 +124,28 @@ extension Partition {
 
     /// Returns the offset to which the log is truncated if its records from `offset` on must be removed.
     ///
-    /// A failback also undoes the compaction and the deletions that the divergent records have caused. The whole log is
-    /// removed if compaction has passed `offset`, because a divergent record may have replaced an earlier record with
-    /// the same key. The log start offset decreases if it is above `offset`, because the source has other records at
-    /// these offsets.
+    /// A failback also undoes the compaction and the deletions that the divergent records have caused. While the
+    /// mirror's committed state is in the phase `logTruncation`, the whole log is therefore removed if it
+    /// `mayLackSharedRecords`, and the mirror copies the log from the source again. The log start offset decreases if
+    /// it is above `offset`, because the source has other records at these offsets.
     func truncationTarget(removingFrom offset: Offset) -> Offset {
         guard let mirror else { return max(offset, log.logStartOffset) }
+        let isCompacted = mayLackSharedRecords(below: offset)
+        if isCompacted, mirror.topic.phase == .logTruncation || follower == nil {
+            return min(offset, log.logStartOffset)
+        }
+        return isMirrored || precedesFailover ? offset : max(offset, log.logStartOffset)
+    }
+
+    /// Returns true if a record from `offset` on, which a cluster mirror removes, may have replaced an earlier record
+    /// with the same key in a compaction.
+    func mayLackSharedRecords(below offset: Offset) -> Bool {
+        guard let mirror else { return false }
         // A replica that was absent during the phase `logTruncation` removes its divergent records when it returns. In
         // any other truncation, an offset gap beyond `offset` was copied from the source and affects no earlier record.
-        let isFailback =
-            mirror.topic.phase == .logTruncation
-            || offset.rawValue <= mirror.cut.sharedEndOffset && !isElectable
-        let isCompacted =
-            log.cleanedUpTo > offset || isFailback && mayHaveCopiedCompaction(beyond: offset)
-        if isCompacted { return min(offset, log.logStartOffset) }
-        return isMirrored || precedesFailover ? offset : max(offset, log.logStartOffset)
+        let mayBeFailback =
+            mirror.topic.phase == .logTruncation || offset.rawValue <= mirror.cut.sharedEndOffset
+        return log.cleanedUpTo > offset || mayBeFailback && mayHaveCopiedCompaction(beyond: offset)
     }
 
     /// Returns true if the log may have been copied from a replica whose compaction had passed `offset`. The copy does
@@ -197,7 +204,7 @@ extension Partition {
     /// cut. If such records remain, this method sets them aside. Otherwise the replica becomes the leader.
     package func truncateToCutAndLead() {
         guard role == .idle, assigned.leader == context.nodeID, !isOffline, !isWaitingToLead,
-            !isSettingAside, !isSwappingLog, let mirror
+            !lifecycle.isPaused, let mirror
         else { return }
         guard hasRecordsBeyondCut else { return becomeLeader(assigned, isFromResponse: false) }
         do throws(LogError) {
@@ -210,12 +217,12 @@ extension Partition {
             }
             let target = truncationTarget(removingFrom: end)
             let impact = impactOfRemovingCommitted(from: target)
-            let removal = Removal(reason: .truncation, impact: impact, offset: target)
+            let removal = Removal(reason: .mirrorCut(end), impact: impact, offset: target)
             try setAside(removal) { [self] destination throws(LogError) in
                 try log.truncate(
                     to: target, now: context.loop.wallTime, movingSegmentsTo: destination)
                 setIdleRole(highWatermark: min(highWatermark, log.logEndOffset))
-                logTruncated()
+                try logTruncated()
             }
         } catch {
             storageFailed(error)

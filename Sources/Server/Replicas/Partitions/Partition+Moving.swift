@@ -7,17 +7,18 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Replaces a replica's log with a future log: for a move between log directories, a resync or a rebuild.
+/// Starts and ends the replacement of a replica's log, for a move between log directories or for a rebuild.
 extension Partition {
-    /// Blocks appends until `unblockAppends` is called.
-    func blockAppends() {
-        isSwappingLog = true
+    /// Blocks appends until the swap ends or `unblockAppends` is called. Returns false if the swap must wait.
+    func blockAppends() -> Bool {
+        guard lifecycle.beginSwap() else { return false }
         replicaManager.followerListener?.followerOffsetsChanged(self)
+        return true
     }
 
     func unblockAppends() {
-        guard isSwappingLog else { return }
-        isSwappingLog = false
+        guard lifecycle.isSwapping else { return }
+        lifecycle.swapInterrupted()
         replicaManager.followerListener?.followerOffsetsChanged(self)
     }
 
@@ -25,71 +26,32 @@ extension Partition {
     /// move to any other directory. If `target` is the current directory, the call only cancels.
     package func move(to target: LogDirectoryHandle, resuming copied: PartitionLog? = nil) {
         if let copied, target === directory {
-            // A crash has interrupted the swap of a resync or a rebuild, which starts again if the log still needs it.
+            // A crash has interrupted the swap of a rebuild, which starts again if the log still needs it.
             return replicaManager.placement.remove(copied, of: self, in: target, after: .zero)
         }
         if let future, future.directory === target { return }
-        let wasResyncing = future?.resync != nil
-        endMove()
-        if target !== directory { copy(into: target, resuming: copied, for: .move) }
-        if wasResyncing { retryUnrepairedRanges() }
+        discardReplacement()
+        if target !== directory { copy(into: target, resuming: copied, for: nil) }
     }
 
-    /// Rebuilds the log, fetching the section that may have been compacted from the leader. Fetching only the corrupt
-    /// range could resurrect deleted keys, because each replica compacts independently. If the replica is being moved,
-    /// the new log is built in the target directory. Returns false if the resync cannot start now.
-    ///
-    /// If a damaged range ends above the high watermark, this method instead truncates the log before that range, so
-    /// that the follower fetches the records again.
-    package func beginResync() -> Bool {
-        if future?.resync != nil { return true }
-        let target = future?.directory ?? directory
-        guard case .follower(let leader) = role else { return false }
-        // A resync copies the records above the high watermark from the local log, so they must be intact.
-        if let damaged = log.health.damagedRanges.first(where: {
-            $0.offsets.upperBound > highWatermark
-        }) {
-            return refetch(from: damaged.offsets.lowerBound)
-        }
-        guard hasFreeBytes(2 * log.size, in: target) else { return false }
-        endMove()
-        let resync = ReplicaResync(
-            leader: leader, epoch: assigned.leaderEpoch, end: highWatermark,
-            reader: ReplicaReader(self, replicaManager: replicaManager))
-        copyFromLeader(into: target, for: .resync(resync))
-        return future != nil
-    }
+    /// The directory in which a rebuild writes its replacement. A rebuild that supersedes a move completes that move.
+    var rebuildDirectory: LogDirectoryHandle { future?.directory ?? directory }
 
     /// Starts a future log whose first section comes from the leader.
-    func copyFromLeader(into target: LogDirectoryHandle, for purpose: FutureReplica.Purpose) {
+    func copyFromLeader(for rebuilder: ReplicaRebuilder) {
+        let target = rebuildDirectory
+        discardReplacement()
         // The cleaner checkpoint of this log must not be applied to the copy.
         log.resetCleanerOffset()
         context.controlPlane?.run { $0.requestCheckpoints() }
-        copy(into: target, for: purpose)
+        copy(into: target, for: rebuilder)
     }
 
-    /// Sets the records from `offset` on aside, and fetches them again. Returns false if this replica may be elected,
-    /// because a replica in the ISR or the ELR must keep all of its records.
-    private func refetch(from offset: Offset) -> Bool {
-        guard !isElectable else { return false }
-        do throws(LogError) {
-            try log.markUnreliable(from: offset)
-        } catch {
-            storageFailed(error)
-            return false
-        }
-        // The truncation does not remove the damaged ranges below `offset`, so their repair must start again.
-        markAllUnrepaired()
-        refetchFromGap()
-        return true
-    }
-
-    /// Abandons a resync. The replica keeps its current log, and a move to another directory starts again from that
-    /// log.
-    func endResync() {
-        guard let target = future?.directory else { return }
-        endMove()
-        move(to: target)
+    /// Discards a replacement that has the leader's batches. A move that the replacement has superseded starts again.
+    func abandonCopyFromLeader() {
+        guard lifecycle.source == .leader, let target = future?.directory else { return }
+        discardReplacement()
+        if !target.isOffline, !target.isFull { move(to: target) }
     }
 
     /// Returns true if `target` is not full and has at least `bytes` of free space.
@@ -106,7 +68,7 @@ extension Partition {
 
     private func copy(
         into target: LogDirectoryHandle, resuming copied: PartitionLog? = nil,
-        for purpose: FutureReplica.Purpose
+        for rebuilder: ReplicaRebuilder?
     ) {
         do throws(LogError) {
             try log.endCompaction()
@@ -114,20 +76,21 @@ extension Partition {
                 if let copied { try prepareFutureLogForReuse(copied) } else {
                     try emptyCopy(in: target)
                 }
-            let futureReplica = FutureReplica(copy, in: target, of: self, for: purpose)
+            let futureReplica = FutureReplica(copy, in: target, of: self, for: rebuilder)
             future = futureReplica
+            lifecycle.buildStarted(from: rebuilder == nil ? .ownLog : .leader)
             replicaManager.storage.addReplica(target)
-            if purpose.rebuilder == nil {
+            if rebuilder == nil {
                 context.node.log.info("replicaMoveStarted", ["partition": name, "to": target.path])
             } else {
                 context.node.log.info("replicaRebuildStarted", ["partition": name])
             }
             futureReplica.start()
         } catch {
-            reportFailure(of: purpose, in: target, error)
+            reportFailure(of: rebuilder, in: target, error)
             if error.isNoSpace {
                 target.markFull()
-            } else if purpose.rebuilder == nil || !error.isResourceShortage {
+            } else if rebuilder == nil || !error.isResourceShortage {
                 replicaManager.failDirectory(target, error, name)
             }
         }
@@ -135,9 +98,9 @@ extension Partition {
 
     /// Reports that a future log in `target` has failed. A rebuild also discards its future log, and retries later.
     func reportFailure(
-        of purpose: FutureReplica.Purpose, in target: LogDirectoryHandle, _ error: LogError
+        of rebuilder: ReplicaRebuilder?, in target: LogDirectoryHandle, _ error: LogError
     ) {
-        if let rebuilder = purpose.rebuilder {
+        if let rebuilder {
             return rebuilder.fail(error.isNoSpace ? .noSpace : .failure(error.description))
         }
         context.node.log.error(
@@ -186,14 +149,14 @@ extension Partition {
         return copy
     }
 
-    /// Cancels a move between log directories, a resync or an attempt of a rebuild. The partial future log has no
+    /// Cancels a move between log directories or an attempt of a rebuild. The partial future log has no
     /// readers, so it is deleted immediately unless its directory is offline.
-    func endMove() {
+    func discardReplacement() {
         guard let ended = future else { return }
         future = nil
         ended.stop()
-        if ended.resync != nil { markAllUnrepaired() }
         unblockAppends()
+        lifecycle.replacementEnded()
         replicaManager.storage.removeReplica(ended.directory)
         guard !ended.directory.isOffline else { return }
         replicaManager.placement.remove(ended.log, of: self, in: ended.directory, after: .zero)

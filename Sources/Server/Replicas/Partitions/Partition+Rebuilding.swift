@@ -7,10 +7,10 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Detects that a follower has missed records which the leader's compaction has removed (decision 0350).
+/// Decides when a follower must replace its log with a copy of the leader's log (decisions 0350 and 0507).
 ///
-/// The follower durably marks its log, and then appends the fetched batches as a Kafka follower does. The log stays
-/// this replica's log until the `ReplicaRebuilder` has completed a replacement.
+/// The follower records the cause in its `ReplicaHealth`, and keeps appending the fetched batches as a Kafka follower
+/// does. The log stays this replica's log until the `ReplicaRebuilder` has completed a replacement.
 extension Partition {
     // MARK: The follower
 
@@ -20,15 +20,15 @@ extension Partition {
     {
         // In a topic that is not compacted, a gap may mean that the leader has lost records. A copy of the leader's log
         // could then lack records that this replica still has.
-        guard settings.cleaning != nil, !isSwappingLog else { return }
-        if let end = try endOfMissedRecords(in: records, leaderHighWatermark: leaderHighWatermark) {
+        guard !lifecycle.isSwapping else { return }
+        if settings.cleaning != nil, let end = try endOfMissedRecords(in: records, leaderHighWatermark: leaderHighWatermark) {
             if !log.needsRebuild {
                 try log.setNeedsRebuild(true)
                 context.node.log.info(
                     "replicaMissedCompaction",
                     ["partition": name, "logEnd": log.logEndOffset.rawValue])
             }
-            if rebuilder == nil { rebuilder = ReplicaRebuilder(self, isOutsideISR: false) }
+            startRebuildIfNeeded()
             rebuilder?.missedRecords(below: end)
         }
         rebuilder?.leaderResponded(highWatermark: leaderHighWatermark)
@@ -63,26 +63,48 @@ extension Partition {
             below: isMirrored ? leaderHighWatermark : Offset(.max))
     }
 
-    /// Continues the rebuild in a new leader epoch if the log has `needsRebuild` set. Call this method before the first
-    /// fetch.
+    /// Continues a rebuild in a new leader epoch. Call this method before the first fetch.
     func resumeRebuild() {
-        guard log.needsRebuild else { return }
+        guard rebuildCause != nil else { return }
         rebuilder = ReplicaRebuilder(
             self, isOutsideISR: !assigned.inSyncReplicas.contains(context.nodeID))
     }
 
-    /// Ends the rebuild in this leader epoch, and discards an incomplete replacement.
-    func endRebuild() { rebuilder.take()?.stop() }
+    /// Starts a rebuild if this follower's health has begun to require a rebuild in the current leader epoch.
+    func startRebuildIfNeeded() {
+        guard rebuilder == nil, follower != nil, rebuildCause != nil else { return }
+        rebuilder = ReplicaRebuilder(self, isOutsideISR: false)
+    }
 
-    /// True if the log needs a rebuild, and the leader's log can replace it.
-    var isRebuildRequired: Bool {
-        log.needsRebuild && settings.cleaning != nil && assigned.replicas.count > 1
+    /// Leaves the repair of the corrupt ranges to a rebuild. Fetching only these ranges could resurrect deleted keys,
+    /// because each replica compacts independently. Returns false if no replacement can be built at present.
+    package func repairByRebuild() -> Bool {
+        guard follower != nil else { return false }
+        log.isRepairedByRebuild = true
+        startRebuildIfNeeded()
+        rebuilder?.startAttemptIfDue()
+        return rebuilder != nil && rebuilder?.obstacle == nil
+    }
+
+    /// Ends the rebuild in this leader epoch, and discards an incomplete replacement.
+    func endRebuild() {
+        rebuilder.take()?.stop()
+        markUnrepairedByRebuild()
+        log.isRepairedByRebuild = false
+    }
+
+    /// The reason why the leader's log must replace this replica's log, or nil if there is no such reason.
+    var rebuildCause: ReplicaHealth.RebuildCause? {
+        guard assigned.replicas.count > 1 else { return nil }
+        return log.health.rebuildCause(isCompacted: settings.cleaning != nil)
     }
 
     /// The reason why this replica is not rebuilding a log that needs a rebuild, or nil if there is no such reason.
     package var rebuildObstacle: String? {
-        guard isRebuildRequired, !isOffline else { return nil }
-        return leader != nil ? "the replica is the leader" : rebuilder?.obstacle?.description
+        let obstacle =
+            leader != nil && log.needsRebuild
+            ? "the replica is the leader" : rebuilder?.obstacle?.description
+        return obstacle != nil && !isOffline && rebuildCause != nil ? obstacle : nil
     }
 
     // MARK: The leader

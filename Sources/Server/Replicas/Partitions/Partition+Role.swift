@@ -1,7 +1,5 @@
-internal import Metadata
 package import Model
 internal import Replication
-internal import ServerCore
 
 extension Partition {
     /// The replica's role in the current leader epoch.
@@ -16,13 +14,6 @@ extension Partition {
         if leader != nil { return .leader }
         guard let leaderID = follower?.leader else { return .idle }
         return .follower(of: leaderID)
-    }
-
-    /// True if this replica is in the ISR or the ELR, according to this broker's metadata. Such a replica has all
-    /// committed records.
-    var isElectable: Bool {
-        assigned.inSyncReplicas.contains(context.nodeID)
-            || context.image.partition(key)?.eligibleLeaderReplicas.contains(context.nodeID) == true
     }
 
     package var highWatermark: Offset {

@@ -16,7 +16,7 @@ extension Partition {
 
     /// Records that a follower is about to remove.
     struct Removal {
-        let reason: SetAsideReason
+        let reason: RemovalReason
         /// The assessment of the records, or nil if they need not be kept.
         let impact: SetAsideImpact?
         /// The first offset to remove, or nil if the whole log is removed.
@@ -28,8 +28,13 @@ extension Partition {
         }
     }
 
-    /// True while the follower must not fetch, because a truncation is pending.
-    var isTruncationPending: Bool { isSettingAside || log.loss?.refetchOffset != nil }
+    /// Returns the removal that restarts the log of a follower, or of a replica that waits to lead, at `offset`.
+    func removalOfWholeLog(restartingAt offset: Offset, impact: SetAsideImpact?) -> Removal {
+        let reason: RemovalReason =
+            followedLeadership.map { .outsideLeaderLog($0, mayBeCommitted: impact != nil) }
+            ?? .behindRemoteLog(end: offset, mayBeCommitted: impact != nil)
+        return Removal(reason: reason, impact: impact, offset: nil)
+    }
 
     /// Returns the assessment of the records from `offset` on, which the leader does not have. Returns nil if they are
     /// certainly uncommitted.
@@ -72,13 +77,16 @@ extension Partition {
     func setAside(
         _ removal: Removal, then remove: @escaping (String?) throws(LogError) -> Void
     ) throws(LogError) {
-        guard let impact = impactOfKeeping(removal), let tail = try removal.tail(of: log) else {
+        let start = min(removal.offset ?? log.logStartOffset, log.logEndOffset)
+        let decision = decideRemoval(of: start..<log.logEndOffset, removal.reason)
+        guard decision.isPermitted else { return }
+        guard decision == .setAside, let tail = try removal.tail(of: log) else {
             return try remove(nil)
         }
         var entry = SetAsideEntry(
-            removal.reason, of: name, topicID: key.topicID, offsets: tail.offsets,
+            removal.offset == nil ? .logReset : .truncation, of: name, topicID: key.topicID, offsets: tail.offsets,
             at: context.loop.wallTime, uniqueID: context.node.world.entropy.next())
-        entry.impact = impact
+        entry.impact = impactOfKeeping(removal)
         entry.highWatermark = highWatermark
         let task = SetAsideCopyTask(
             tail, as: entry,
@@ -89,7 +97,7 @@ extension Partition {
             guard !context.isClosed else { return }
             if let error { return setAsideFailed(task.entry, error, in: directory) }
             do throws(LogError) {
-                if follower?.leaderEpoch == epoch, log === source, !isSwappingLog, leader == nil,
+                if follower?.leaderEpoch == epoch, log === source, leader == nil,
                     try removal.tail(of: log) == tail
                 {
                     try remove(task.destination)
@@ -103,17 +111,15 @@ extension Partition {
             }
             resumeAfterSettingAside()
         }
-        isSettingAside = true
+        lifecycle.truncationStarted()
         replicaManager.followerListener?.followerOffsetsChanged(self)
         let bound = LoopBound(finish, on: context.loop)
         directory.background.run(task) { error in bound.post { $0(error) } }
     }
 
-    /// Returns the impact with which the records must be set aside, or nil if they may be deleted.
-    private func impactOfKeeping(_ removal: Removal) -> SetAsideImpact? {
-        guard context.isDeletionHeld else {
-            return context.node.setAside.isEnabled ? removal.impact : nil
-        }
+    /// Returns the impact with which the records are set aside.
+    private func impactOfKeeping(_ removal: Removal) -> SetAsideImpact {
+        guard context.isDeletionHeld else { return removal.impact ?? .possiblyCommitted }
         // During the deletion hold, raise the impact. The assessment assumes that the leader was elected from a current
         // ISR, but a recovered quorum may have an outdated ISR with a replica that lacks committed records.
         return removal.impact == nil ? .possiblyCommitted : .committed
@@ -147,33 +153,13 @@ extension Partition {
 
     private func resumeAfterSettingAside(after delay: Duration = .zero) {
         context.loop.scheduleTimer(at: context.loop.now + delay) { [self] in
-            isSettingAside = false
+            lifecycle.truncationEnded()
             guard !context.isClosed, follower != nil else { return }
-            refetchFromGap()
             replicaManager.followerListener?.followerOffsetsChanged(self)
         }
     }
 
     // MARK: Logs that recovery has repaired
-
-    /// Truncates a follower's log where recovery has found it unreliable, so that it fetches these records again.
-    func refetchFromGap() {
-        guard follower != nil, !isSettingAside, let gap = log.loss?.refetchOffset else { return }
-        guard !isSwappingLog else {
-            return resumeAfterSettingAside(after: Self.setAsideRetryBackoff)
-        }
-        let target = max(gap, log.logStartOffset)
-        do throws(LogError) {
-            try setAside(Removal(reason: .truncation, impact: .possiblyCommitted, offset: target)) {
-                [self] destination throws(LogError) in
-                try truncate(to: target, movingSegmentsTo: destination)
-                try log.clearRefetchOffset()
-                syncIfNeeded()
-            }
-        } catch {
-            storageFailed(error)
-        }
-    }
 
     /// Prepares a log that recovery has verified for the role in `state`. A leader keeps its unreliable records,
     /// because it cannot fetch them again.
@@ -185,14 +171,11 @@ extension Partition {
             if mustDropEmptyEpoch(asLeader: state.leader == context.nodeID) {
                 try log.truncate(to: log.logEndOffset, now: .none)
             }
-            if isOnlyReplica, try log.repairLeaderEpochs(above: state.leaderEpoch) {
+            if state.leader == context.nodeID { try log.clearUnreliableOffset() }
+            let isFollower = state.leader != context.nodeID && state.leader != .none
+            if isOnlyReplica || isFollower, try log.lowerLeaderEpochs(above: state.leaderEpoch) {
                 context.node.log.warn(
                     "batchHeaderRepaired", ["partition": name, "field": "leaderEpoch"])
-            }
-            if state.leader == context.nodeID {
-                try log.clearRefetchOffset()
-            } else if state.leader != .none {
-                try log.markForRefetch(epochsAbove: state.leaderEpoch)
             }
         } catch {
             storageFailed(error)

@@ -100,20 +100,28 @@ extension Partition {
             rollBackSwap(from: path, instead: moved)
             throw error
         }
+        let end = opened.logEndOffset
+        let sender = moved.rebuilder == nil ? nil : followedLeadership
+        let reason: RemovalReason = sender.map { .rebuilt($0, end: end) } ?? .moved(end: end)
+        let decision = decideRemoval(of: old.logStartOffset..<old.logEndOffset, reason)
         old.closeWithoutSync()
         if let path {
             oldDirectory.markCheckpointsStale(name)
-            removeReplacedLog(old, at: path, replacedBy: moved)
+            if decision == .delete {
+                replicaManager.placement.remove(path, of: self, in: directory)
+            } else {
+                setAsideReplacedLog(old, at: path)
+            }
         }
         future = nil
         moved.stop()
-        if !opened.needsRebuild { endRebuild() }
         replicaManager.storage.removeReplica(oldDirectory)
         install(opened, in: new)
+        if rebuildCause == nil { endRebuild() }
         replicaManager.corruptionListener?.logReplaced(key)
         if new.hasStaleCheckpoints(name) { log.markRecoveryPointUnknown() }
         context.controlPlane?.run { $0.requestCheckpoints() }
-        if moved.purpose.rebuilder == nil {
+        if moved.rebuilder == nil {
             context.node.log.info(
                 "replicaMoved", ["partition": name, "from": oldDirectory.path, "to": new.path])
         } else {
@@ -121,18 +129,8 @@ extension Partition {
         }
     }
 
-    /// Deletes the old log after a swap. The old log is set aside instead if its replacement comes from a leader that
-    /// may lack records without noticing. A leader that runs Apache Kafka does not detect lost segments. After an
-    /// unclean election, a leader may lack both a compacted value and the record that had overwritten that value.
-    private func removeReplacedLog(
-        _ old: PartitionLog, at path: String, replacedBy moved: FutureReplica
-    ) {
-        let mayLeaderLackRecords =
-            context.image.broker(assigned.leader)?.isMartlet == false
-            || context.node.replicaHistory.hadUncleanElection(key, after: .none)
-        guard !moved.isMove, mayLeaderLackRecords, context.node.setAside.isEnabled else {
-            return replicaManager.placement.remove(path, of: self, in: directory)
-        }
+    /// Moves the old log into the set-aside store after a swap.
+    private func setAsideReplacedLog(_ old: PartitionLog, at path: String) {
         var entry = SetAsideEntry(
             .logReset, of: name, topicID: key.topicID,
             offsets: old.logStartOffset..<old.logEndOffset, at: context.loop.wallTime,
@@ -191,7 +189,7 @@ extension Partition {
         if isFollowing { replicaManager.followerListener?.followingEnded(self) }
         if new !== directory { syncState = .idle }
         replaceLog(opened, in: new)
-        isSwappingLog = false
+        lifecycle.replacementEnded()
         do throws(LogError) {
             if let leader { try log.beginEpoch(leader.leaderEpoch) }
             try log.setHasOtherReplicas(assigned.replicas != [context.nodeID])

@@ -76,7 +76,7 @@ extension Partition {
     /// Advances the leader's log start offset past expired remote segments.
     package func expireRecords(below offset: Offset) {
         do throws(LogError) {
-            try deleteRecordsAsLeader(below: min(offset, highWatermark))
+            try deleteRecordsAsLeader(below: min(offset, highWatermark), .retention)
         } catch {
             storageFailed(error)
         }
@@ -92,12 +92,12 @@ extension Partition {
     /// replica that waits to become the leader. If the log ends below `offset`, the log is emptied and restarts at
     /// `offset`. Does nothing while appends are blocked or a truncation is pending.
     package func restoreLogStart(_ offset: Offset) {
-        guard isWaitingToLead, offset > log.earliestOffset, !areAppendsBlocked, !isTruncationPending
+        guard isWaitingToLead, offset > log.earliestOffset, !areAppendsBlocked, !lifecycle.isTruncating
         else { return }
         do throws(LogError) {
             guard offset <= log.logEndOffset else { return try truncateFullyAndStart(at: offset) }
             if role == .idle { setIdleRole(highWatermark: max(highWatermark, offset)) }
-            try deleteRecordsAsLeader(below: offset)
+            try deleteRecordsAsLeader(below: offset, .deleteRecords(below: offset))
         } catch {
             storageFailed(error)
         }
@@ -157,15 +157,14 @@ extension Partition {
     package func restartLog(from state: LogContinuation, at offset: Offset, leaderStart: Offset)
         throws(LogError)
     {
-        guard follower != nil || isWaitingToLead, !areAppendsBlocked, !isTruncationPending,
+        guard follower != nil || isWaitingToLead, !areAppendsBlocked, !lifecycle.isTruncating,
             offset > log.logEndOffset
         else { return }
         // A follower restarts because its leader no longer has these offsets locally. An elected replica has no proof
         // that the bucket has its records, so it sets the records aside (decision 0483).
-        let removal = Removal(
-            reason: .logReset,
-            impact: isWaitingToLead ? .possiblyCommitted : impact(ofRestartingAt: offset),
-            offset: nil)
+        let removal = removalOfWholeLog(
+            restartingAt: offset,
+            impact: isWaitingToLead ? .possiblyCommitted : impact(ofRestartingAt: offset))
         try setAside(removal) { [self] destination throws(LogError) in
             context.node.log.info(
                 "restartedFromTieredStorage",
@@ -187,7 +186,7 @@ extension Partition {
     package func restoreProducers(from state: LogContinuation, aborted: [AbortedTransaction])
         throws(LogError)
     {
-        guard !areAppendsBlocked, !isTruncationPending, log.health.damagedRanges.isEmpty else {
+        guard !areAppendsBlocked, !lifecycle.isTruncating, log.health.damagedRanges.isEmpty else {
             return
         }
         try log.restoreProducers(from: state, aborted: aborted, now: context.loop.wallTime)
@@ -221,7 +220,7 @@ extension Partition {
     /// Advances the log start offset to the start of the local log, and records that the log has no remote segments.
     package func forgetRemoteSegments() {
         do throws(LogError) {
-            try advanceLogStartDurably(to: log.logStartOffset)
+            try advanceLogStartDurably(to: log.logStartOffset, .tieringEnded)
             try log.forgetRemoteSegments()
             fetchWatches.fireAll()
         } catch {

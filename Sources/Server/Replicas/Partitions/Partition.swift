@@ -17,13 +17,11 @@ package final class Partition {
     package let name: TopicPartition
     package private(set) var log: PartitionLog
     package private(set) var directory: LogDirectoryHandle
-    /// The future replica, while the log is being moved to another log directory, resynced or rebuilt.
+    /// The state of the log's replacement and truncation.
+    var lifecycle = ReplicaLifecycle()
+    /// The driver that writes the log's replacement, while `lifecycle` has a replacement.
     package var future: FutureReplica?
-    /// True while appends are blocked because the future log is about to replace the current log.
-    var isSwappingLog = false
-    /// True while records are being set aside before a truncation.
-    var isSettingAside = false
-    /// The rebuild of the log, while this replica is a follower that has missed a compaction.
+    /// The driver that starts replacements from the leader's log, while this follower has a `rebuildCause`.
     var rebuilder: ReplicaRebuilder?
     var truncationClassifier: TruncationClassifier
     package unowned let replicaManager: ReplicaManager
@@ -101,7 +99,7 @@ package final class Partition {
 
     /// True while appends are temporarily blocked: after a truncation until the checkpoint is written, or during a log
     /// swap.
-    package var areAppendsBlocked: Bool { isSwappingLog || log.isRecoveryPointLowered }
+    package var areAppendsBlocked: Bool { lifecycle.isSwapping || log.isRecoveryPointLowered }
 
     /// Returns the offset up to which `reader` may read, exclusive.
     package func readableEnd(for reader: FetchClient) -> Offset {
@@ -237,7 +235,6 @@ package final class Partition {
         resumeRebuild()
         syncIfNeeded()
         replicaManager.followerListener?.followingBegan(self)
-        refetchFromGap()
     }
 
     /// Ends the replica's role as leader or follower. Waiting produce requests fail with NOT_LEADER_OR_FOLLOWER, and
@@ -418,9 +415,9 @@ package final class Partition {
     /// Takes the replica offline. The shard calls this for every replica in a failed log directory.
     func goOffline() {
         guard !isOffline else { return }
+        discardReplacement()
         stepDown()
         isOffline = true
-        endMove()
         failWaiters(.kafkaStorageError)
         fetchWatches.fireAll()
     }
@@ -430,8 +427,8 @@ package final class Partition {
 
     /// Shuts the replica down because its topic was deleted or it was reassigned to another broker.
     func retire() {
+        discardReplacement()
         stepDown()
-        endMove()
         isOffline = true
         failWaiters(.unknownTopicOrPartition)
         fetchWatches.fireAll()

@@ -297,7 +297,10 @@ package final class ReplicaLifecycleManager {
     /// - Parameter isStray: True if no deletion is known to have been requested. The files are then kept as a stray
     ///   log. During the deletion hold, every log that has records is kept as a stray log.
     package func discard(_ partition: Partition, isStray: Bool = false) {
-        let isHeld = context.isDeletionHeld && partition.log.size > 0
+        let log = partition.log
+        let offsets = log.logStartOffset..<(log.size > 0 ? log.logEndOffset : log.logStartOffset)
+        let isKept = partition.decideRemoval(of: offsets, isStray ? .stray : .unassigned) != .delete
+        let isHeld = context.isDeletionHeld && log.size > 0
         partition.retire()
         // Keep the move markers if a duplicate log of this replica stays in use.
         if replicaManager.partitions[partition.key] == nil { removeMoveMarkers(of: partition.key) }
@@ -311,7 +314,7 @@ package final class ReplicaLifecycleManager {
         if !(isStray && isHeld), replicaManager.deletedLogListener?.retain(partition) == true {
             return
         }
-        guard isStray || isHeld else {
+        guard isKept else {
             remove(partition.log, of: partition, in: partition.directory)
             context.node.log.info("replicaRemoved", ["partition": partition.name])
             return

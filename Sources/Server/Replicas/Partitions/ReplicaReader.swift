@@ -41,8 +41,8 @@ package final class ReplicaReader {
         package let records: SharedBytes
         package let logStartOffset: Offset
         package let highWatermark: Offset
-        /// True if a comparison has found that the local log has diverged from the leader's log.
-        let hasDiverged: Bool
+        /// The diverging epoch and its end offset, if a comparison has found that the local log has diverged.
+        let divergence: OffsetAndEpoch?
     }
 
     /// The purpose of a fetch, which determines the optional fields of the request.
@@ -156,7 +156,16 @@ package final class ReplicaReader {
                     records: partitionData.records ?? .empty,
                     logStartOffset: Offset(partitionData.logStartOffset),
                     highWatermark: Offset(partitionData.highWatermark),
-                    hasDiverged: partitionData.divergingEpoch.endOffset >= 0))
+                    divergence: partitionData.divergence))
         }
+    }
+}
+
+extension FetchResponse.PartitionData {
+    /// The diverging epoch and its end offset in the leader's log, or nil if the response reports no divergence.
+    var divergence: OffsetAndEpoch? {
+        guard divergingEpoch.endOffset >= 0 else { return nil }
+        return OffsetAndEpoch(
+            offset: Offset(divergingEpoch.endOffset), epoch: LeaderEpoch(divergingEpoch.epoch))
     }
 }

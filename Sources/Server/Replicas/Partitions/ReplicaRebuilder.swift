@@ -7,10 +7,10 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The driver of a follower's `LogRebuild` in one leader epoch (decision 0350). Confined to the partition's event loop.
+/// The driver of a follower's `LogRebuild` in one leader epoch (decision 0507). Confined to the partition's event loop.
 ///
-/// Each attempt builds a `FutureReplica` in the replica's own log directory. This class reads the leader section for
-/// that future replica, which then copies the local section and swaps the logs. A failure discards only the future log.
+/// Each attempt builds a `FutureReplica` beside the replica's log. This class reads the leader section for that future
+/// replica, which then copies the local section and swaps the logs. A failure discards only the future log.
 final class ReplicaRebuilder {
     /// The limit on the replacements that one event loop builds at a time. Each replacement needs a connection, a
     /// response buffer and disk space. The other replicas wait.
@@ -20,6 +20,7 @@ final class ReplicaRebuilder {
     private static let readRetryBackoff = Duration.milliseconds(200)
 
     private unowned let partition: Partition
+    private let leadership: PartitionLeadership
     private var state: LogRebuild
     /// The client for the leader during an attempt, and nil between attempts.
     private var reader: ReplicaReader?
@@ -30,6 +31,8 @@ final class ReplicaRebuilder {
     /// - Parameter isOutsideISR: See `LogRebuild.init`.
     init(_ partition: Partition, isOutsideISR: Bool) {
         self.partition = partition
+        leadership = PartitionLeadership(
+            leader: partition.assigned.leader, epoch: partition.assigned.leaderEpoch)
         state = LogRebuild(isOutsideISR: isOutsideISR)
         schedulePoll()
     }
@@ -39,7 +42,7 @@ final class ReplicaRebuilder {
 
     /// Discards an incomplete replacement, and lets the follower fetch without a delay.
     func stop() {
-        if reader != nil { partition.endMove() }
+        if reader != nil { partition.abandonCopyFromLeader() }
         resumeFetching()
     }
 
@@ -50,10 +53,13 @@ final class ReplicaRebuilder {
         // Look for an obstacle first, because the follower must not wait for a replacement that cannot be built.
         startAttemptIfDue()
         let assigned = partition.assigned
-        let minInSync = min(partition.settings.minInSync, assigned.replicas.count)
+        let wanted = min(max(partition.settings.minInSync, 2), assigned.replicas.count)
+        let lacksRecords =
+            !assigned.inSyncReplicas.contains(context.nodeID)
+            && [.damage, .unreliableRecords].contains(partition.rebuildCause)
         isFetchDelayed = !state.admitFetch(
-            from: partition.log.logEndOffset,
-            isBelowMinISR: assigned.inSyncReplicas.count < minInSync, now: context.loop.now)
+            from: partition.log.logEndOffset, isNeededInISR: assigned.inSyncReplicas.count < wanted,
+            lacksRecords: lacksRecords, now: context.loop.now)
         return !isFetchDelayed
     }
 
@@ -65,7 +71,7 @@ final class ReplicaRebuilder {
 
     /// Records that the log is about to receive batches with offset gaps below `end`.
     func missedRecords(below end: Offset) {
-        if state.replacement?.extendLeaderSection(to: end) == false { partition.endMove() }
+        if state.replacement?.extendLeaderSection(to: end) == false { partition.abandonCopyFromLeader() }
     }
 
     private func resumeFetching() {
@@ -83,17 +89,17 @@ final class ReplicaRebuilder {
             guard let self, let partition, partition.rebuilder === self, !context.isClosed else {
                 return
             }
-            guard partition.isRebuildRequired else { return partition.endRebuild() }
+            guard partition.rebuildCause != nil else { return partition.endRebuild() }
             startAttemptIfDue()
             resumeFetching()
             schedulePoll()
         }
     }
 
-    private func startAttemptIfDue() {
+    func startAttemptIfDue() {
         let (manager, now) = (partition.replicaManager, context.loop.now)
         guard state.isAttemptDue(logEnd: partition.log.logEndOffset, now: now),
-            partition.isRebuildRequired
+            let cause = partition.rebuildCause
         else { return }
         let previous = state.obstacle
         state.setObstacle(findObstacle(isStarting: true))
@@ -101,22 +107,21 @@ final class ReplicaRebuilder {
             if obstacle != previous { report(obstacle) }
             return
         }
-        guard partition.future == nil, !partition.isTruncationPending,
+        guard partition.lifecycle.mayStartRebuild(isLogDamaged: cause == .damage),
             manager.rebuildAttempts < Self.concurrentAttemptsMax, manager.descriptors.mayOpenFiles()
         else { return }
         state.attemptStarted(now: now)
         reader = ReplicaReader(partition, replicaManager: manager)
         manager.rebuildAttempts += 1
-        partition.copyFromLeader(into: partition.directory, for: .rebuild(self))
+        partition.copyFromLeader(for: self)
     }
 
     /// Returns the condition that prevents an attempt. An attempt requires free space for twice the log's size, and
     /// ends when less than half the log's size is free, so that producers do not find the disk full.
     private func findObstacle(isStarting: Bool) -> LogRebuild.Obstacle? {
-        guard !context.isDeletionHeld else { return .deletionHold }
         let size = partition.log.size
         let bytes = (isStarting ? 2 * size : size / 2) + LogDirectoryHandle.freeBytesMin
-        return partition.hasFreeBytes(bytes, in: partition.directory) ? nil : .noSpace
+        return partition.hasFreeBytes(bytes, in: partition.rebuildDirectory) ? nil : .noSpace
     }
 
     /// Ends the attempt and discards its replacement. The replica keeps its log.
@@ -124,7 +129,7 @@ final class ReplicaRebuilder {
         guard reader != nil else { return }
         attemptEnded(failure: obstacle)
         report(obstacle)
-        partition.endMove()
+        partition.abandonCopyFromLeader()
         resumeFetching()
     }
 
@@ -137,6 +142,7 @@ final class ReplicaRebuilder {
     }
 
     private func report(_ obstacle: LogRebuild.Obstacle) {
+        partition.markUnrepairedByRebuild()
         context.node.log.write(
             .warn, "replicaRebuildPostponed", peer: partition.name.description,
             [
@@ -155,6 +161,11 @@ final class ReplicaRebuilder {
             return true
         }
         let log = partition.log
+        let untrustedEnd = min(log.health.untrustedEnd, log.logEndOffset)
+        guard state.replacement?.extendLeaderSection(to: untrustedEnd) != false else {
+            fail(.failure("the log was damaged during the copy"))
+            return true
+        }
         let step = state.replacement?.nextStep(
             replacementEnd: future.log.logEndOffset, logEnd: log.logEndOffset, now: context.loop.now
         )
@@ -184,7 +195,7 @@ final class ReplicaRebuilder {
         from offset: Offset, _ purpose: ReplicaReader.Purpose,
         then handle: @escaping (ReplicaRebuilder, FetchResult) -> Void
     ) {
-        reader?.fetch(from: offset, at: partition.assigned.leader, for: purpose) {
+        reader?.fetch(from: offset, at: leadership.leader, for: purpose) {
             [weak self, weak reader] result in
             guard let self, let reader, self.reader === reader else { return }
             handle(self, result)
@@ -196,9 +207,8 @@ final class ReplicaRebuilder {
         case .failure(let failure) where failure.isRetriable:
             future.scheduleStep(after: Self.readRetryBackoff)
         case .failure(let failure): fail(.failure("the leader returned \(failure.cause)"))
-        case .success(let response) where response.hasDiverged:
-            fail(.failure("the log must first be truncated to the leader's log"))
         case .success(let response):
+            guard response.divergence == nil else { return truncate(after: response) }
             let (log, highWatermark) = (partition.log, response.highWatermark)
             state.replacement?.matchedLeader(
                 highWatermark: highWatermark, logEnd: log.logEndOffset,
@@ -210,6 +220,19 @@ final class ReplicaRebuilder {
         }
     }
 
+    /// Ends the attempt, and truncates the log. A follower that stays out of the ISR sends no fetch that could reveal
+    /// the divergence.
+    private func truncate(after response: ReplicaReader.Response) {
+        partition.abandonCopyFromLeader()
+        guard let divergence = response.divergence else { return }
+        do throws(LogError) {
+            try partition.truncate(
+                after: divergence, leaderStart: response.logStartOffset, from: leadership)
+        } catch {
+            partition.storageFailed(error)
+        }
+    }
+
     private func handleRecords(_ result: FetchResult, for future: FutureReplica) {
         switch result {
         case .failure(let failure) where failure.isRetriable || failure.error == .offsetOutOfRange:
@@ -218,6 +241,10 @@ final class ReplicaRebuilder {
         case .failure(let failure): fail(.failure("the leader returned \(failure.cause)"))
         case .success(let response):
             leaderResponded(highWatermark: response.highWatermark)
+            // A Kafka leader returns only committed records, and may need this follower in the ISR to commit them.
+            if response.records.isEmpty, response.highWatermark <= future.log.logEndOffset {
+                return fail(.failure("the leader has not committed the records that the copy needs"))
+            }
             guard let end = future.appendFromLeader(response.records, below: leaderSectionEnd)
             else { return }
             state.replacement?.copied(
@@ -230,7 +257,6 @@ extension LogRebuild.Obstacle {
     var description: String {
         switch self {
         case .noSpace: "the log directory has no space for a second copy of the log"
-        case .deletionHold: "a quorum recovery is not confirmed"
         case .failure(let cause): cause
         }
     }

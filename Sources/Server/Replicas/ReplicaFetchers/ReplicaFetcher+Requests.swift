@@ -137,7 +137,7 @@ extension ReplicaFetcher {
             return nil
         }
         // Also discard the records of any response that is in flight.
-        let isBlocked = partition.areAppendsBlocked || partition.isTruncationPending
+        let isBlocked = partition.areAppendsBlocked || partition.lifecycle.isTruncating
         if isBlocked { member.sentRequestNumber = .max }
         guard !isBlocked, !partition.isOverReplicationQuota,
             !partition.isBeingRepaired

@@ -130,11 +130,11 @@ extension ReplicaFetcher {
             return delayPartition(key)
         }
         do throws(LogError) {
-            if data.divergingEpoch.endOffset >= 0 {
+            if let divergence = data.divergence {
                 keepOffsets(of: data, for: key)
                 try member.partition.truncate(
-                    divergingEpoch: LeaderEpoch(data.divergingEpoch.epoch),
-                    leaderEnd: Offset(data.divergingEpoch.endOffset))
+                    after: divergence, leaderStart: Offset(data.logStartOffset),
+                    from: PartitionLeadership(leader: leader, epoch: member.sentLeaderEpoch))
             } else {
                 try append(data, to: member)
             }

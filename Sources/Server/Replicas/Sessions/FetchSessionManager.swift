@@ -200,6 +200,7 @@ package final class FetchSessionManager: SessionWatchListener {
 
     private static func targets(of request: FetchRequest, version: Int16) -> [FetchPartitionParams]
     {
+        let isFromNode = request.replicaState.replicaEpoch >= 0
         var targets: [FetchPartitionParams] = []
         for topic in request.topics {
             let reference: TopicReference =
@@ -214,7 +215,7 @@ package final class FetchSessionManager: SessionWatchListener {
                         lastFetchedEpoch: LeaderEpoch(partition.lastFetchedEpoch),
                         logStartOffset: Offset(partition.logStartOffset),
                         knownHighWatermark: Offset(partition.highWatermark),
-                        logCopy: LogCopyField(in: partition.unknownTaggedFields)))
+                        logCopy: isFromNode ? LogCopyField(in: partition.unknownTaggedFields) : nil))
             }
         }
         return targets

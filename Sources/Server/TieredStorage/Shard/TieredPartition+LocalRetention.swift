@@ -5,6 +5,7 @@ internal import Model
 internal import Ports
 internal import RemoteLogMetadata
 internal import Replicas
+internal import Replication
 internal import ServerCore
 
 /// The deletion of local segments that are uploaded. A replica first downloads their remote copies, and compares the
@@ -114,7 +115,8 @@ extension TieredPartition {
         do throws(LogError) {
             let removal = try log.deleteUploadedSegments(
                 below: end, age: nil, bytes: log.size(ofSegmentsEndingAbove: end),
-                highWatermark: partition.highWatermark, now: context.loop.wallTime)
+                highWatermark: partition.highWatermark, now: context.loop.wallTime,
+                isPermitted: { partition.decideRemoval(of: $0, .uploaded(below: offset)).isPermitted })
             guard let removal else { return }
             manager.replicaManager.maintenance.handleDeletedSegments(removal, of: partition)
         } catch {

@@ -8,6 +8,7 @@ internal import MirrorRuntime
 internal import Mirroring
 public import Model
 internal import Ports
+internal import Replication
 internal import ServerCore
 public import SimulatedIO
 internal import Telemetry
@@ -273,8 +274,16 @@ public final class SimulatedNode: @unchecked Sendable {
     ) {
         // The last observed state of each replica, in the loop's iteration order. Unchanged replicas are skipped.
         var seen: [ReplicaFingerprint] = []
+        var removals: [ObservedRemoval] = []
+        var observesRemovals = false
         loop.afterTurn = { [unowned self, checker, disk] in
             guard let shardStatus = server.shardStatus(on: loop) else { return }
+            if !exchange(&observesRemovals, with: true) {
+                server.observeRemovals(on: loop) { removals.append(ObservedRemoval(of: $1, in: $0, $2, $3)) }
+            }
+            defer {
+                for removal in exchange(&removals, with: []) { checker.observe(removal, on: incarnation.node) }
+            }
             if shardStatus.hasOfflineDirectory, !disk.hasFailed, loop.process.isAlive {
                 checker.report(
                     .healthyNodesKeepRunning,

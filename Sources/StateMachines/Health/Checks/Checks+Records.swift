@@ -17,7 +17,8 @@ extension ClusterObservations {
         return HealthFinding(
             .warning, .outdatedReplica,
             "Broker \(node.id.rawValue) cannot rebuild \(counted(replicas.count, "replica")) that missed a "
-                + "compaction. As leader, such a replica can return deleted keys and aborted records.",
+                + "compaction or cannot be repaired in place. As leader, such a replica can return deleted keys "
+                + "and aborted records.",
             evidence: abbreviatedList(replicas.map { "\($0.partition) (\($0.obstacle))" }),
             remedies: [.allowRebuild]
         ).about(partitions: replicas.map(\.partition))

@@ -16,7 +16,7 @@ extension ManifestHead {
         for flag in [isTiered, hasOtherReplicas, isRecoveryPointStale] { writer.bool(flag) }
         let offsets: [Offset?] = [
             startOffset, gapEnd, unlistedEnd, swapRange?.lowerBound, swapRange?.upperBound,
-            loss?.provenEnd, loss?.refetchOffset, retained?.logStartOffset, retained?.recoveryPoint,
+            loss?.provenEnd, loss?.unreliableOffset, retained?.logStartOffset, retained?.recoveryPoint,
             retained?.cleanedUpTo, retained?.highWatermark, retained?.logEndOffset,
         ]
         for offset in offsets { writer.int64(offset?.rawValue ?? -1) }
@@ -56,10 +56,10 @@ extension ManifestHead {
         else { throw .invalidValue("Offset") }
         (startOffset, gapEnd, unlistedEnd) = (offsets[0], offsets[1], offsets[2])
         swapRange = offsets[3] < .zero ? nil : offsets[3]..<offsets[4]
-        let refetchOffset: Offset? = offsets[6] < .zero ? nil : offsets[6]
+        let unreliableOffset: Offset? = offsets[6] < .zero ? nil : offsets[6]
         loss =
             offsets[5] < .zero
-            ? nil : ReplicaHealth.Loss(provenEnd: offsets[5], refetchOffset: refetchOffset)
+            ? nil : ReplicaHealth.Loss(provenEnd: offsets[5], unreliableOffset: unreliableOffset)
         var state = DeletedLogState()
         (state.logStartOffset, state.recoveryPoint) = (offsets[7], offsets[8])
         (state.cleanedUpTo, state.highWatermark) = (offsets[9], offsets[10])

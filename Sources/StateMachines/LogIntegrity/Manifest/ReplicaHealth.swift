@@ -8,24 +8,35 @@ public struct ReplicaHealth: Hashable, Sendable {
     public struct Loss: Hashable, Sendable {
         /// The offset that the log is known to have reached.
         public var provenEnd: Offset
-        /// The offset from which the log's records are unreliable. A follower truncates there and fetches again.
-        public var refetchOffset: Offset?
+        /// The offset from which the records below `provenEnd`, or the state that is derived from them, may differ from
+        /// the leader's although they are readable. A follower keeps these records until it has rebuilt its log.
+        public var unreliableOffset: Offset?
         /// True if the log's journal was missing or corrupt, so that the log may have lost records beyond `provenEnd`.
         public var isJournalLost: Bool
 
-        public init(provenEnd: Offset, refetchOffset: Offset? = nil, isJournalLost: Bool = false) {
+        public init(provenEnd: Offset, unreliableOffset: Offset? = nil, isJournalLost: Bool = false) {
             self.isJournalLost = isJournalLost
             self.provenEnd = provenEnd
-            self.refetchOffset = refetchOffset
+            self.unreliableOffset = unreliableOffset
         }
 
         /// Returns the loss that includes this loss and an `earlier` loss.
         public func merged(with earlier: Loss?) -> Loss {
             Loss(
                 provenEnd: max(provenEnd, earlier?.provenEnd ?? provenEnd),
-                refetchOffset: [refetchOffset, earlier?.refetchOffset].compactMap { $0 }.min(),
+                unreliableOffset: [unreliableOffset, earlier?.unreliableOffset].compactMap { $0 }.min(),
                 isJournalLost: isJournalLost || earlier?.isJournalLost == true)
         }
+    }
+
+    /// The reason why a follower replaces its log with a copy of the leader's log (decision 0507).
+    public enum RebuildCause: Hashable, Sendable {
+        /// The log has damage that no replica's batches can repair in place.
+        case damage
+        /// The log has records from `Loss.unreliableOffset` on.
+        case unreliableRecords
+        /// The log may lack tombstones or transaction markers that the leader's compaction had already removed.
+        case missedCompaction
     }
 
     /// The loss at the end of the log, or nil if the log reaches the last record that this replica has acknowledged.
@@ -39,6 +50,10 @@ public struct ReplicaHealth: Hashable, Sendable {
     /// The offset gaps that recovery has accepted without a manifest, in ascending order. Each gap may be a lost
     /// segment until another replica has confirmed the gap.
     public var unconfirmedGaps: [Range<Offset>]
+    /// True if the log has fetched batches from which the leader's compaction had removed records.
+    public var hasMissedCompaction = false
+    /// True if the scrubber has left the repair of the damage to a rebuild in the current leader epoch.
+    public var isRepairedByRebuild = false
 
     public init(
         loss: Loss? = nil, damagedRanges: [DamagedRange] = [], corruptRanges: [CorruptRange] = [],
@@ -65,6 +80,24 @@ public struct ReplicaHealth: Hashable, Sendable {
     public var intactEnd: Offset? {
         let known = damagedRanges.map(\.firstUndecidedOffset) + corruptRanges.map(\.from)
         return (known + unconfirmedGaps.map(\.lowerBound)).min()
+    }
+
+    /// Returns the most serious reason for a rebuild, or nil if the log needs no rebuild.
+    ///
+    /// - Parameter isCompacted: True if the topic is compacted. In any other topic, an offset gap may mean that the
+    ///   leader has lost records, so the gap is no reason to prefer the leader's log.
+    public func rebuildCause(isCompacted: Bool) -> RebuildCause? {
+        if isRepairedByRebuild, !damagedRanges.isEmpty || !corruptRanges.isEmpty { return .damage }
+        if loss?.unreliableOffset != nil { return .unreliableRecords }
+        return hasMissedCompaction && isCompacted ? .missedCompaction : nil
+    }
+
+    /// The end of the damaged and the unreliable records, or zero if the log has no such records. A rebuild takes at
+    /// least the records below this offset from the leader.
+    public var untrustedEnd: Offset {
+        let unreliableEnd = loss?.unreliableOffset == nil ? nil : loss?.provenEnd
+        return (damagedRanges.map(\.offsets.upperBound) + corruptRanges.map(\.to))
+            .reduce(unreliableEnd ?? .zero, max)
     }
 
     /// True while the scrubber repairs a range, or still has to try the repair of one of the `damagedRanges`.
