@@ -176,7 +176,8 @@ extension BrokerServer {
     /// Passes each decision of the shard on `loop` about a removal of records to `observer`. Call only on that loop.
     public func observeRemovals(
         on loop: any EventLoop,
-        _ observer: @escaping (PartitionKey, Range<Offset>, RemovalReason, RemovalPolicy.Decision) -> Void
+        _ observer:
+            @escaping (PartitionKey, Range<Offset>, RemovalReason, RemovalPolicy.Decision) -> Void
     ) {
         shards.first { $0.loop === loop }?.take().replicaManager.removalObserver = observer
     }

@@ -44,7 +44,15 @@ struct HandOverInvariants {
         if OnDiskJournalView(disk, path).hasLiveEntries { return "its journal has live entries" }
         for name in disks.durableNames(of: node, in: path) {
             switch LogDirectoryName(name) {
-            case .future: return "it has the future log \(name)"
+            case .future:
+                // Only the closed future log of a suspended move may remain.
+                let ends = [OnDiskLogView.ContentView.durable, .visible].map {
+                    disks.log(of: node, in: "\(path)/\(name)", $0)?.fingerprints(
+                        in: .zero..<Offset(.max)
+                    ).last
+                }
+                guard ends[0] != ends[1] else { continue }
+                return "it has the unsynced future log \(name)"
             case .log(let partition):
                 guard let problem = problemOfLog(partition, in: path, on: disk, of: node) else {
                     continue

@@ -27,6 +27,8 @@ package struct ObservedRemoval {
         }
         switch reason {
         case .leaderLogStart, .deleteRecords, .retention, .uploaded, .compaction:
+            // The checker does not observe the records of a mirrored topic.
+            guard !track.observations.isEmpty else { return nil }
             // In these cases, records may have been committed that the partition has lost since.
             let mayHaveLostRecords =
                 track.isVolatile || track.hadUncleanElection || track.hadLeaderWithLostEnd

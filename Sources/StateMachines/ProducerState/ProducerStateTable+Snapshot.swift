@@ -111,3 +111,26 @@ extension ProducerStateEntry {
         ]
     }
 }
+
+extension ProducerStateTable {
+    /// Adds the producers of `source` whose batches all lie below `logStart`, because a copy of the log has no batch
+    /// from which it could derive them. Returns true if the table has changed.
+    ///
+    /// Their open transactions are not added. Such a transaction has no record left, and its marker may be gone too.
+    @discardableResult
+    public mutating func inheritProducers(of source: ProducerStateTable, below logStart: Offset)
+        -> Bool
+    {
+        var hasChanged = false
+        for var entry in source.entries.values where entry.lastOffset < logStart {
+            if let own = entries[entry.producerID] {
+                guard own.batches.isEmpty, !entry.batches.isEmpty, own.epoch <= entry.epoch else {
+                    continue
+                }
+            }
+            entry.transactionFirstOffset = entries[entry.producerID]?.transactionFirstOffset
+            (entries[entry.producerID], hasChanged) = (entry, true)
+        }
+        return hasChanged
+    }
+}

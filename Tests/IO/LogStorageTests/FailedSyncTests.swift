@@ -134,7 +134,7 @@ struct FailedSyncTests {
         let path = test.log.active.path(.log)
         let intact = try #require(test.system.contents(path))
         var corrupt = intact
-        corrupt[try test.log.active.position(of: 1) + RecordBatchHeader.FieldOffset.crc] ^= 1
+        corrupt[try test.log.active.position(of: 1) + RecordBatchHeader.FieldOffset.magic] ^= 1
         test.system.write(corrupt, to: path)
         func repairHeader() throws -> Bool {
             try SegmentIntegrityScan(test.log.active, isSealed: false, epochs: test.log.epochs)

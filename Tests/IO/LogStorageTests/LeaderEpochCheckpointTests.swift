@@ -18,4 +18,30 @@ struct LeaderEpochCheckpointTests {
             #expect(test.log.endOffset(of: 0).offset == 20, "length \(length)")
         }
     }
+
+    @Test(arguments: ["0 0\n2 10", "0 0\n2 21", "0 0\n3 20", "1 0\n2 20"])
+    func `a checkpoint that contradicts the batches is rebuilt`(rows: String) throws {
+        var test = try TestLog(LogConfiguration())
+        for value in 0..<25 { try test.append([value], epoch: value < 20 ? 0 : 2) }
+        let expected = test.log.epochEntries
+        try test.stopAndStart()
+        test.system.write(
+            Array("0\n2\n\(rows)\n".utf8), to: TestLog.directory + "/leader-epoch-checkpoint")
+        try test.stopAndStart()
+        #expect(test.log.epochEntries == expected)
+    }
+
+    @Test func `an outdated checkpoint of a closed log is repaired once`() throws {
+        let test = try TestLog(LogConfiguration())
+        for value in 0..<25 { try test.append([value], epoch: value < 20 ? 0 : 2) }
+        try test.log.close()
+        let name = TestLog.directory + "/leader-epoch-checkpoint"
+        let whole = test.system.contents(name)
+        test.system.write(Array("0\n1\n0 0\n".utf8), to: name)
+        for isOutdated in [true, false] {
+            let isRepaired = try OfflineHandOver.repairEpochCheckpoint(
+                in: TestLog.directory, on: test.system)
+            #expect(isRepaired == isOutdated && test.system.contents(name) == whole)
+        }
+    }
 }

@@ -571,7 +571,7 @@ class Corruption(unittest.TestCase):
             file.write(bytes(40))
             file.flush()
             os.fsync(file.fileno())
-        self.wait_for(2, "replicaMoved partition=states-0", timeout=60)
+        self.wait_for(2, "replicaRebuilt partition=states-0", timeout=60)
         self.assertEqual(self.metric(2, "martlet_log_damaged_segments"), 0)
         # The deleted key either arrives with the leader's tombstone or is absent, so compaction removes it again.
         compact_until(lambda data: b"gone" not in data)

@@ -155,6 +155,12 @@ class Moves(Directories):
         self.wait_until("the replica has moved", lambda: self.places("orders")[0] == {False: target}, 60)
 
     def test_log_directory_move_resumes_after_the_broker_is_killed(self):
+        self.check_that_a_move_resumes(lambda: self.node.kill())
+
+    def test_log_directory_move_resumes_after_a_clean_stop(self):
+        self.check_that_a_move_resumes(lambda: self.node.terminate())
+
+    def check_that_a_move_resumes(self, stop):
         self.begin(1, ["a", "b"], replica_alter_log_dirs_io_max_bytes_per_second=2_000_000)
         self.cluster.create_topic("orders", 1, 1, segment_bytes=1 << 20, max_message_bytes=2_000_000)
         producer = Producer({"bootstrap.servers": self.cluster.bootstrap, "acks": "all", "enable.idempotence": True})
@@ -172,8 +178,9 @@ class Moves(Directories):
 
         self.wait_until("a third is copied", lambda: copied() > 4_000_000)
         self.assertEqual(self.places("orders")[0], {False: origin, True: target})
-        self.node.kill()
+        stop()
         left = copied()
+        self.assertGreater(left, 4_000_000)
         self.node.start()
         self.node.wait_ready()
         self.wait_until("the move resumes", lambda: self.places("orders")[0].get(True) == target, 10)

@@ -164,7 +164,7 @@ NO_JOURNAL = {**NO_CHECKPOINTS, "log_journal_bytes": 0}
 
 
 class Recovery(SetAsideCase):
-    def test_a_flipped_bit_in_any_header_field_costs_no_record_with_one_replica(self):
+    def test_a_flipped_bit_in_any_header_field_costs_at_most_that_batch_with_one_replica(self):
         [node] = self.begin(1, **NO_JOURNAL)
         # The byte positions are in the base offset, length, leader epoch, magic, CRC, attributes, last offset delta,
         # timestamp, producer ID and record count.
@@ -181,11 +181,14 @@ class Recovery(SetAsideCase):
             path, position = batches(node, topic)[index]
             flip(path, position + byte)
         restart(node)
-        for topic in cases:
+        for topic, (byte, index) in cases.items():
             with self.subTest(topic):
                 write(self.bootstrap, topic, [30])
-                self.assertEqual(read(self.bootstrap, topic), list(range(31)))
-        self.assertEqual(committed_entries(node), 0)
+                # The broker restores only the base offset, the leader epoch and the magic byte.
+                lost = [] if byte in (0, 6, 13, 16) else [index]
+                self.assertEqual(read(self.bootstrap, topic), [number for number in range(31) if number not in lost])
+        [entry] = entries(node, "byte-45-batch-10")
+        self.assertEqual(exported(node, entry), [10])
 
     def test_a_destroyed_header_or_a_flipped_record_bit_costs_only_that_batch_with_one_replica(self):
         [node] = self.begin(1, **NO_JOURNAL)
@@ -254,7 +257,7 @@ class Recovery(SetAsideCase):
         write(self.bootstrap, "orders", range(30), 100_000)
         node.terminate()
         path, position = batches(node, "orders")[3]
-        flip(path, position + 9)
+        flip(path, position + 13)
         # The broker verifies only the data that it reads from the disk.
         with open(path, "rb") as file:
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)

@@ -1,6 +1,8 @@
 import LogStorage
 import Model
 import Ports
+import ProducerState
+import Records
 import Replication
 import TestSupport
 import Testing
@@ -24,14 +26,16 @@ struct FutureReplicaTests {
         #expect(replica.partition.repairByRebuild())
     }
 
-    @Test func `a follower keeps its unreliable records while it builds their replacement`() throws {
+    @Test func `a follower keeps its unreliable records while it builds their replacement`() throws
+    {
         let replica = try VirtualReplica(3)
         try replica.partition.log.markUnreliable(1..<3)
         replica.lead(by: 2, in: 1)
         replica.partition.applyLeaderHighWatermark(3, logStart: 0)
         replica.loop.run(.seconds(10))
         #expect(replica.partition.lifecycle.state == .building(.leader))
-        #expect(replica.partition.log.logEndOffset == 3 && replica.partition.log.health.isIncomplete)
+        #expect(
+            replica.partition.log.logEndOffset == 3 && replica.partition.log.health.isIncomplete)
         replica.lead(by: 1, in: 2)
         #expect(replica.partition.lifecycle.state == .serving)
         #expect(replica.partition.log.logEndOffset == 3 && replica.partition.log.health.isWhole)
@@ -99,7 +103,8 @@ struct FutureReplicaTests {
         let replica = try VirtualReplica(3)
         replica.disk.fault = { tried, path in
             let isName = path == "/other" || path.hasPrefix("/other/orders-0.")
-            let isLast = replica.partition.lifecycle.isSwapping && !replica.disk.exists("/data/orders-0")
+            let isLast =
+                replica.partition.lifecycle.isSwapping && !replica.disk.exists("/data/orders-0")
             return tried == operation && isName && isLast ? .failed : nil
         }
         replica.partition.move(to: replica.directories[1])
@@ -140,6 +145,26 @@ struct FutureReplicaTests {
         replica.loop.run(.seconds(10))
         #expect(replica.partition.directory === replica.directories[1])
         #expect(replica.partition.log.durableLogStartOffset == 2)
+    }
+
+    @Test(arguments: [0, 2])
+    func `a move keeps a producer whose batches lie below the log start offset`(laterCount: Int)
+        throws
+    {
+        let replica = try VirtualReplica(0)
+        var options = RecordBatchBuilder.Options()
+        (options.producerID, options.producerEpoch, options.baseSequence) = (ProducerID(7), 0, 0)
+        var builder = RecordBatchBuilder(options)
+        builder.append(timestamp: replica.loop.wallTime, key: nil, value: nil)
+        var batch = try RecordBatchView(try builder.finish())
+        _ = try replica.partition.log.append(&batch, epoch: 0, now: 0)
+        replica.partition.leader?.appended(upTo: 1, now: .zero)
+        for _ in 0..<laterCount { try replica.append() }
+        try replica.partition.log.advanceLogStart(to: 1)
+        replica.partition.move(to: replica.directories[1])
+        replica.loop.run(.seconds(10))
+        #expect(replica.partition.directory === replica.directories[1])
+        #expect(replica.partition.log.producers?.entry(ProducerID(7))?.lastSequence == 0)
     }
 
     @Test func `a move completes if the log start offset passes the end of the copy during a sync`()

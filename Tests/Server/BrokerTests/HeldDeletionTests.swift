@@ -3,6 +3,7 @@ import LogStorage
 import Metadata
 import Model
 import Ports
+import Replication
 import Telemetry
 import TestSupport
 import Testing
@@ -69,11 +70,30 @@ struct HeldDeletionTests {
         let replica = try VirtualReplica(3, ["log.set.aside.retention.ms=0"])
         try replica.shard.holdDeletions(isHeld)
         replica.lead(by: 2, in: 1)
-        try replica.partition.truncate(divergingEpoch: 0, leaderEnd: 2)
+        try replica.partition.truncate(
+            after: OffsetAndEpoch(offset: 2, epoch: 0), leaderStart: 0,
+            from: PartitionLeadership(leader: 2, epoch: 1))
         replica.loop.run(.milliseconds(1))
         #expect(replica.partition.log.logEndOffset == 2)
         let entries = try SetAsideStore(in: "/data", on: replica.disk).entries()
         #expect(entries.map(\.entry.impact) == (isHeld ? [.committed] : []))
+    }
+
+    @Test(arguments: [1, 2] as [Offset])
+    func `a held follower gives up its prefix only if the leader has deleted that prefix`(
+        leaderStart: Offset
+    ) throws {
+        let replica = try VirtualReplica(3)
+        try replica.shard.holdDeletions(true)
+        replica.lead(by: 2, in: 1)
+        try replica.partition.truncate(
+            after: OffsetAndEpoch(offset: 2, epoch: 0), leaderStart: leaderStart,
+            from: PartitionLeadership(leader: 2, epoch: 1))
+        replica.loop.run(.milliseconds(1))
+        let end: Offset = leaderStart == 1 ? 2 : 0
+        #expect(replica.partition.log.logEndOffset == end)
+        let entries = try SetAsideStore(in: "/data", on: replica.disk).entries()
+        #expect(entries.map(\.entry.offsets) == [end..<3])
     }
 
     @Test(arguments: [nil, true, false] as [Bool?])

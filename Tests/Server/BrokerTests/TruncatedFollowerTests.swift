@@ -20,7 +20,9 @@ struct TruncatedFollowerTests {
         let fetcher = try #require(replica.shard.fetcherManager.fetchers.values.first)
         fetcher.sessionID = 7
         #expect(fetcher.nextRequest().topics.count == 1)
-        try replica.partition.truncate(divergingEpoch: 0, leaderEnd: 2)
+        try replica.partition.truncate(
+            after: OffsetAndEpoch(offset: 2, epoch: 0), leaderStart: 0,
+            from: PartitionLeadership(leader: 2, epoch: 1))
         // The log is truncated after its committed record has been set aside.
         replica.loop.run(.milliseconds(1))
         #expect(replica.partition.areAppendsBlocked)

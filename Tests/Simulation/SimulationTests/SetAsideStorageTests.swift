@@ -51,23 +51,24 @@ private final class SetAsideLog {
         return try RecordBatchView(try builder.finish())
     }
 
-    private static func open(on files: SimulatedFileSystem, _ history: LogCheckpointState = .init())
-        throws -> PartitionLog
-    {
-        try PartitionLog.open(
+    private static func open(
+        on files: SimulatedFileSystem, _ history: LogCheckpointState = .init(),
+        acceptsLoss: Bool = false
+    ) throws -> PartitionLog {
+        var salvage = SalvagePolicy(
+            store: SetAsideStore(in: "/data", on: files), repairsSegments: true)
+        salvage.acceptsLoss = acceptsLoss
+        return try PartitionLog.open(
             TopicPartition("orders", 0), topicID: TopicID(UUID(high: 7, low: 9)), in: directory,
-            history: history,
-            salvage: SalvagePolicy(
-                store: SetAsideStore(in: "/data", on: files), repairsSegments: true),
-            on: files, now: Timestamp(2000))
+            history: history, salvage: salvage, on: files, now: Timestamp(2000))
     }
 
     /// Opens the log in a new process, by default without a recovery point.
-    func restart(_ history: LogCheckpointState = .init()) throws {
+    func restart(_ history: LogCheckpointState = .init(), acceptsLoss: Bool = false) throws {
         process = SimulatedProcess(host: "10.0.0.1", time: time)
         files = SimulatedFileSystem(disk, process)
         try store.removeIncompleteEntries()
-        log = try Self.open(on: files, history)
+        log = try Self.open(on: files, history, acceptsLoss: acceptsLoss)
     }
 
     /// Removes the manifest, so that recovery does not know which batches were synced.
@@ -157,7 +158,9 @@ struct SetAsideStorageTests {
     /// The batches are the first of the log, one in the middle of a segment, the last of a sealed segment, and the
     /// last but one of the log.
     @Test(arguments: [0, 2, 7, 10])
-    func `recovery loses no record to any single flipped bit in a batch header`(index: Int) throws {
+    func `offline recovery loses no record to any single flipped bit in a batch header`(index: Int)
+        throws
+    {
         for bit in 0..<RecordBatchHeader.size * 8 {
             let test = try SetAsideLog()
             let place = test.places[index]
@@ -165,7 +168,7 @@ struct SetAsideStorageTests {
             #expect(
                 test.disk.flipBit(bit % 8, ofByte: place.bytes.lowerBound + bit / 8, in: place.path)
             )
-            try test.restart()
+            try test.restart(acceptsLoss: true)
             #expect(try test.offsets() == all, "bit \(bit)")
             #expect(test.log.logEndOffset == Offset(24), "bit \(bit)")
             #expect(!test.log.health.isIncomplete, "bit \(bit)")
@@ -173,17 +176,29 @@ struct SetAsideStorageTests {
         }
     }
 
-    @Test func `a flipped bit in the header of the last batch loses no record`() throws {
+    @Test func `offline recovery corrects a flipped bit in the header of the last batch`() throws {
         for bit in 0..<RecordBatchHeader.size * 8 {
             let test = try SetAsideLog()
             let place = test.places[11]
             #expect(
                 test.disk.flipBit(bit % 8, ofByte: place.bytes.lowerBound + bit / 8, in: place.path)
             )
-            try test.restart()
+            try test.restart(acceptsLoss: true)
             #expect(try test.offsets() == all, "bit \(bit)")
             #expect(test.log.latestEpoch == LeaderEpoch(2), "bit \(bit)")
         }
+    }
+
+    /// The bytes are in the length, the CRC and the producer ID.
+    @Test(arguments: [11, 18, 45])
+    func `the broker sets a batch with a flipped bit aside, and the export corrects that bit`(
+        byte: Int
+    ) throws {
+        let test = try SetAsideLog()
+        test.flipBit(2, ofByte: byte, inBatches: [5])
+        try test.restart()
+        #expect(try test.offsets() == all.filter { $0 / 2 != 5 })
+        #expect(try test.setAsideOffsets() == [10, 11])
     }
 
     /// Bytes 2 and 5 are in the base offset, and byte 13 is in the leader epoch.

@@ -28,9 +28,9 @@ struct EpochNeighborsTests {
             ([.min + 1, 1], [0: .corrupt(original: 1)]),
             ([.min + 1], [0: .corrupt(original: -1)]),
             ([9, 1, 1], [0: .corrupt(original: 1)]),
-            ([1, 10, 2, 2], [1: .corrupt(original: 2)]),
+            ([1, 10, 2, 2], [1: .corrupt(original: 1)]),
             ([1, 3, 1, 3], [2: .corrupt(original: 3)]),
-            ([3, 3, 0, 4], [2: .corrupt(original: 4)]),
+            ([3, 3, 0, 4], [2: .corrupt(original: 3)]),
             ([3, 3, 1], [2: .corrupt(original: 3)]),
             ([1, 2, 2, 1, 1], [3: .stale]),
         ]
@@ -42,7 +42,7 @@ struct EpochNeighborsTests {
         let table: [([Int32], Int32, [Int: Verdict])] = [
             ([3, 1], 3, [1: .corrupt(original: 3)]),
             ([3, 1], 1, [0: .corrupt(original: 1)]),
-            ([1, 3], 3, [0: .corrupt(original: 3)]),
+            ([1, 3], 3, [:]),
             ([1, 3], 1, [:]),
             ([1, 3], 2, [:]),
         ]

@@ -108,7 +108,8 @@ struct LogRebuildTests {
     @Test func `a follower that lacks records stays out of the ISR until an obstacle arises`() {
         var rebuild = lagging()
         func admits(_ logEnd: Offset) -> Bool {
-            rebuild.admitFetch(from: logEnd, isNeededInISR: true, lacksRecords: true, now: at(3_600))
+            rebuild.admitFetch(
+                from: logEnd, isNeededInISR: true, lacksRecords: true, now: at(3_600))
         }
         #expect([admits(99), admits(100)] == [true, false])
         rebuild.setObstacle(.noSpace)

@@ -27,11 +27,12 @@ struct RemovalPolicyTests {
         #expect(reasons.allSatisfy { decide($0) == .refuse })
     }
 
-    @Test(arguments: [
-        .retention, .compaction, .deleteRecords(below: 200), .uploaded(below: 200),
-        .leaderLogStart(current, 100), .moved(end: 100), .rebuilt(current, end: 100),
-        .behindRemoteLog(end: 100, mayBeCommitted: true),
-    ] as [RemovalReason])
+    @Test(
+        arguments: [
+            .retention, .compaction, .deleteRecords(below: 200), .uploaded(below: 200),
+            .leaderLogStart(current, 100), .moved(end: 100), .rebuilt(current, end: 100),
+            .behindRemoteLog(end: 100, mayBeCommitted: true),
+        ] as [RemovalReason])
     func `a removal ends at the high watermark or at the offset of its evidence`(
         reason: RemovalReason
     ) {

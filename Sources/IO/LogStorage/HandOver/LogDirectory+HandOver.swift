@@ -8,7 +8,7 @@ extension LogDirectory {
     /// The caller must have closed the logs, written the checkpoint files and emptied the journal.
     ///
     /// - Parameters:
-    ///   - closedLogs: The logs that the caller has closed.
+    ///   - closedLogs: The logs that the caller has closed, including the future logs of suspended moves.
     ///   - known: The obstacles that the caller has found in these logs.
     ///   - directories: The paths of the node's readable log directories.
     public func removeGuard(
@@ -24,6 +24,7 @@ extension LogDirectory {
                 else { continue }
                 obstacles.append(.unfinishedLog(name))
             } else if hasCurrentLog(of: name, among: directories) {
+                if closedLogs.contains(name), !hasCurrentLog(of: name, among: [path]) { continue }
                 // Kafka could replace the current log with this future log, which may be incomplete.
                 try onDisk { () throws(FileError) in try fileSystem.removeTree(logPath) }
             } else {

@@ -4,13 +4,16 @@ internal import Records
 
 extension SegmentIntegrityScan {
     private typealias Patch = BatchHeaderRepair.Patch
-    /// Repairs the segment's first corrupt batch in place, if the damage is a flipped bit in its header. Returns true
-    /// after a repair. This is the last resort if no other replica has the batch. Blocks on disk I/O.
+    /// Repairs the segment's first corrupt batch in place, if that batch passes its CRC check and the correct value
+    /// of its corrupt field is known. Returns true after a repair. This is the last resort if no other replica has the
+    /// batch. Blocks on disk I/O.
     public func repairHeader() throws(LogError) -> Bool {
         let (path, fileSystem) = (path, fileSystem)
         let file = try onDisk { () throws(FileError) in try fileSystem.open(path, .readWrite) }
         defer { file.close() }
-        guard try file.sizeOnDisk() >= Int64(size), let patch = try headerPatch(in: file) else {
+        guard try file.sizeOnDisk() >= Int64(size), let patch = try headerPatch(in: file),
+            !patch.isGuess
+        else {
             return false
         }
         try patch.write(to: file)
@@ -32,11 +35,7 @@ extension SegmentIntegrityScan {
                     return Patch(
                         bytes, at: RecordBatchHeader.FieldOffset.baseOffset, expected.rawValue)
                 }
-            } else if let epoch = spanEpoch ?? epochs.epoch(at: expected),
-                epoch != header.partitionLeaderEpoch,
-                spanEpoch != nil
-                    || (epoch.rawValue ^ header.partitionLeaderEpoch.rawValue).nonzeroBitCount == 1
-            {
+            } else if let epoch = spanEpoch, epoch != header.partitionLeaderEpoch {
                 return Patch(
                     bytes, at: RecordBatchHeader.FieldOffset.partitionLeaderEpoch, epoch.rawValue)
             }

@@ -68,8 +68,8 @@ extension LogLoader {
 
     // MARK: Logs without another replica
 
-    /// Corrects the batch headers whose original bytes follow from the CRC or from the manifest. Returns true if a file
-    /// has changed.
+    /// Corrects the batch headers whose original bytes follow from the manifest or from the neighboring batches. For an
+    /// operator who accepts a loss, this method also corrects flipped bits. Returns true if a file has changed.
     func correctHeaders(_ examined: [Examined]) throws(LogError) -> Bool {
         guard mayCorrect, policy == .keepAll else { return false }
         for item in examined where !item.corrections.isEmpty {

@@ -55,14 +55,19 @@ extension LogLoader {
     }
 
     /// Loads the leader epoch checkpoint, and returns its contents. Rebuilds the epochs from `tailStart` on, or all
-    /// epochs if the file is missing or corrupt.
+    /// epochs if the file is missing or corrupt, or contradicts the manifest.
     private func restoreEpochs(from tailStart: Offset?, recoveryPoint: Offset) throws(LogError)
         -> LeaderEpochCache
     {
         let stored = try readEpochCheckpoint()
         log.epochs = stored ?? LeaderEpochCache()
         let before = log.epochs
-        if let start = stored == nil ? .zero : tailStart {
+        let isContradicted = local.segments.contains {
+            $0.baseOffset < tailStart ?? log.logEndOffset
+                && contradicts(before, $0, below: tailStart ?? log.logEndOffset)
+        }
+        let firstRebuilt = isContradicted ? local.segments[0].baseOffset : tailStart
+        if let start = stored == nil ? .zero : firstRebuilt {
             log.epochs.truncateEnd(at: start)
             for segment in local.segments[local.segmentIndex(for: start)...] {
                 // No batch shows the epochs that start among missing records, so take them from the checkpoint.
@@ -80,6 +85,24 @@ extension LogLoader {
         log.epochs.truncateEnd(at: log.logEndOffset)
         if log.epochs != before { log.flushState.epochsChanged += 1 }
         return before
+    }
+
+    /// Returns true if a span of `segment` has another leader epoch than `epochs` at an offset below `limit`.
+    private func contradicts(_ epochs: LeaderEpochCache, _ segment: Segment, below limit: Offset)
+        -> Bool
+    {
+        var position = 0
+        while let span = segment.spans.span(at: position) {
+            position = span.end.position
+            let end = min(span.end.offset, limit)
+            guard let epoch = span.epoch, epoch >= .zero, span.start.offset < end else { continue }
+            if [span.start.offset, end - 1].contains(where: {
+                epochs.epoch(at: $0) ?? epoch != epoch
+            }) {
+                return true
+            }
+        }
+        return false
     }
 
     private func assignEpochs(of segment: Segment, from start: Offset) throws(LogError) {

@@ -159,7 +159,9 @@ struct LogLoader {
             })
         result.scannedFrom = segment.nextOffset
         result.scan = try scanner.run()
-        result.corrections = scanner.corrections
+        result.corrections = scanner.corrections.filter {
+            !$0.patch.isGuess || salvage?.acceptsLoss == true
+        }
         segment.damage = result.scan.damage
         log.recoveryReport.firstCorruption =
             log.recoveryReport.firstCorruption ?? scanner.firstFault

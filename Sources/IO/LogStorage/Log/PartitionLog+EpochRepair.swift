@@ -55,17 +55,6 @@ extension PartitionLog {
         flushState.generation += 1
     }
 
-    /// True if a leader epoch may begin within a damaged range, although the leader epoch cache does not show it.
-    ///
-    /// Recovery rebuilds the cache from the intact batches. If an epoch began among missing or corrupt batches, the
-    /// cache therefore omits that epoch, or lets it begin at the end of the damaged range.
-    public var mayLackEpochs: Bool {
-        health.damagedRanges.contains { range in
-            range.cause == .missing
-                || epoch(at: range.offsets.lowerBound) != epoch(at: range.offsets.upperBound)
-        }
-    }
-
     /// Returns the first leader epoch above `current` that has records.
     private func firstEpoch(above current: LeaderEpoch) -> LeaderEpochCache.Entry? {
         guard latestEpoch ?? .none > current else { return nil }

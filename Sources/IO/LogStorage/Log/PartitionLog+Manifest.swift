@@ -32,7 +32,9 @@ extension PartitionLog {
             loss: loss, damagedRanges: ranges.filter { $0.offsets.upperBound > logStartOffset },
             corruptRanges: corruptRanges.filter { $0.to > logStartOffset },
             unconfirmedGaps: unconfirmedGaps)
-        (health.hasMissedCompaction, health.isRepairedByRebuild) = (needsRebuild, isRepairedByRebuild)
+        (health.hasMissedCompaction, health.isRepairedByRebuild) = (
+            needsRebuild, isRepairedByRebuild
+        )
         return health
     }
 

@@ -272,6 +272,22 @@ extension PartitionLog {
         }
     }
 
+    /// Adds the producers whose batches `source` has deleted to this log, which must be a complete copy of `source`.
+    /// Blocks briefly on disk I/O if such producers exist.
+    public func inheritProducers(of source: PartitionLog, now: Timestamp) throws(LogError) {
+        guard isOnDisk, !lacksProducerState, let inherited = source.producers,
+            producers?.inheritProducers(of: inherited, below: source.logStartOffset) == true
+        else { return }
+        // Recovery may replay the whole active segment, so the snapshot before that segment must have these producers.
+        let base = active.baseOffset
+        var table = try producerState(before: active, now: now)
+        table.moveEndOffset(at: base)
+        table.inheritProducers(of: inherited, below: source.logStartOffset)
+        for later in snapshots where later > base { try removeIfPresent(snapshotPath(later)) }
+        try writeSnapshot(of: table, at: base)
+        snapshots = snapshots.filter { $0 < base } + [base]
+    }
+
     /// Removes all producer snapshots, for a log that restarts empty.
     func removeSnapshots() throws(LogError) {
         for snapshot in snapshots { try removeIfPresent(snapshotPath(snapshot)) }

@@ -7,6 +7,9 @@ internal import Records
 ///
 /// The CRC identifies a flipped bit in the fields that it covers, and it confirms a corrected length. The base offset
 /// and the leader epoch are not covered, so the caller takes them from the manifest.
+///
+/// The broker uses the result to distinguish corruption from a torn write. The broker applies a patch only if the
+/// batch already passes its CRC check. The offline commands apply every patch (decision 0507).
 struct BatchHeaderRepair {
     private typealias Field = RecordBatchHeader.FieldOffset
 
@@ -23,6 +26,19 @@ struct BatchHeaderRepair {
             self.position = position
             bytes = SharedBytes([UInt8](repeating: 0, count: value.bitWidth / 8))
             bytes.overwrite(value, at: 0)
+        }
+
+        /// True if the patch comes from a search for a flipped bit. Otherwise the batch passes its CRC check unchanged.
+        var isGuess: Bool {
+            ![Field.baseOffset, Field.partitionLeaderEpoch, Field.magic].contains(position)
+        }
+
+        /// Returns the corrected batch without changing the file.
+        func correctedBatch(in file: any File) throws(LogError) -> SharedBytes {
+            let stored = try file.readExactly(at: Int64(batch.lowerBound), count: batch.count)
+            let patched = position..<position + bytes.count
+            return SharedBytes(
+                (0..<stored.count).map { patched.contains($0) ? bytes[$0 - position] : stored[$0] })
         }
 
         /// Applies the patch to the segment file and syncs the file.

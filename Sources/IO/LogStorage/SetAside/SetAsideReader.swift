@@ -1,9 +1,10 @@
+internal import Bytes
 internal import Model
 public import Ports
 public import Records
 
-/// An iterator over the valid batches in the segment files of a set-aside entry. It skips corrupt bytes and counts
-/// them. It changes nothing, and its methods block on disk I/O.
+/// An iterator over the valid batches in the segment files of a set-aside entry. It corrects a flipped bit in a batch
+/// header, and skips and counts all other corrupt bytes. It changes no file, and its methods block on disk I/O.
 public struct SetAsideReader {
     private let fileSystem: any FileSystem
     private var paths: ArraySlice<String>
@@ -33,6 +34,13 @@ public struct SetAsideReader {
                 }
             }
             let search = BatchSearch(file: current.file, end: current.end)
+            if let batch = try correctedBatch(at: current.position, in: search) {
+                scanner = BatchScanner(
+                    current.file, from: current.position + batch.sizeInBytes, to: current.end,
+                    window: LogLimits.scanWindow)
+                nextOffset = batch.nextOffset
+                return batch
+            }
             let found = try search.nextBatch(after: current.position, expected: nextOffset)
             let position = found?.position ?? current.end
             corruptBytes += position - current.position
@@ -40,6 +48,21 @@ public struct SetAsideReader {
                 current.file, from: position, to: current.end, window: LogLimits.scanWindow)
         }
         return nil
+    }
+
+    /// Returns the batch at `position` if the correction of one flipped bit makes that batch valid.
+    private func correctedBatch(at position: Int, in search: BatchSearch) throws(LogError)
+        -> RecordBatchView?
+    {
+        let repair = BatchHeaderRepair(
+            search: search, position: position, expectedOffset: nextOffset)
+        guard let bytes = try repair.patch()?.correctedBatch(in: search.file) else { return nil }
+        do throws(RecordBatchError) {
+            return try RecordBatchView(bytes)
+        } catch {
+            // The batch has further damage, so the caller counts its bytes as corrupt.
+            return nil
+        }
     }
 
     private mutating func currentScanner() throws(LogError) -> BatchScanner? {

@@ -178,9 +178,9 @@ final class SegmentRepair {
                     cause =
                         "the replica may not have the original batches, for example because of compaction"
                 }
-                if case .unexpectedEpoch = error, repair.partition.log.mayLackEpochs {
-                    repair.mismatch = .lostEpoch
-                }
+                // The leader epoch cache may be the cause, because its file has no checksum and because recovery cannot
+                // see an epoch that begins among damaged batches.
+                if case .unexpectedEpoch = error { repair.mismatch = .lostEpoch }
                 repair.dropSource(by: replica, cause, from: offset)
             }
         }

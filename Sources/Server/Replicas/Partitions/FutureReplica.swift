@@ -251,6 +251,7 @@ package final class FutureReplica {
         }
         if source.isOnDisk { try log.createFiles() }
         try log.inheritRemoteSegments(of: source)
+        try log.inheritProducers(of: source, now: loop.wallTime)
         try log.inheritHealth(of: source, isRebuilt: rebuilder != nil)
         try syncBeforeSwap()
     }

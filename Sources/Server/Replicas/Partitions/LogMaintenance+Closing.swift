@@ -32,11 +32,18 @@ extension LogMaintenance {
         context.isClosed = true
         let highWatermarks = offsets(.highWatermark)
         let partitions = replicaManager.partitionsInOrder + replicaManager.placement.duplicateLogs
+        let moves = partitions.compactMap { partition in
+            partition.suspendMove().map { (directory: $0.id, name: partition.name) }
+        }
         for partition in partitions { partition.goOffline() }
         close(partitions[...], failed: []) { [self] failed in
             var offsets: CheckpointOffsetCollector.Offsets = [.highWatermark: highWatermarks]
             for kind in [OffsetCheckpoint.Kind.recoveryPoint, .logStart, .cleaner] {
                 offsets[kind] = self.offsets(kind)
+            }
+            // The hand-over keeps only the future logs that have a recovery point. The value zero claims no record.
+            for (directory, name) in moves {
+                offsets[.recoveryPoint, default: [:]][directory, default: [:]][name] = .zero
             }
             done(offsets, failed)
         }

@@ -111,7 +111,8 @@ package final class LogMaintenance: LogMaintainer {
         guard !context.isClosed, checkingSegments.insert(directory.id).inserted else { return }
         let files = replicaManager.partitions.values.compactMap {
             partition -> (key: PartitionKey, path: String)? in
-            guard partition.directory === directory, !partition.isOffline, !partition.lifecycle.isSwapping
+            guard partition.directory === directory, !partition.isOffline,
+                !partition.lifecycle.isSwapping
             else { return nil }
             return partition.log.activeSegmentPath.map { (partition.key, $0) }
         }

@@ -53,7 +53,7 @@ extension Partition {
         replicaManager.corruptionListener?.watchCorruptRanges(of: key)
     }
 
-    /// Marks all corrupt ranges as unrepaired if a rebuild was to repair them, because that rebuild has failed or ended.
+    /// Marks all corrupt ranges as unrepaired after the rebuild that was to repair them has failed or ended.
     func markUnrepairedByRebuild() {
         guard log.isRepairedByRebuild else { return }
         for index in corruptRanges.indices { corruptRanges[index].isUnrepaired = true }

@@ -107,7 +107,8 @@ extension Partition {
         guard let target = pendingLogStart else { return }
         if target <= highWatermark { pendingLogStart = nil }
         do throws(LogError) {
-            try deleteRecordsAsLeader(below: min(target, highWatermark), .deleteRecords(below: target))
+            try deleteRecordsAsLeader(
+                below: min(target, highWatermark), .deleteRecords(below: target))
         } catch {
             storageFailed(error)
         }
@@ -115,7 +116,8 @@ extension Partition {
 
     /// Advances the log start offset and requests the sync that makes it durable. Returns true if the offset moved.
     @discardableResult
-    func advanceLogStartDurably(to offset: Offset, _ reason: RemovalReason) throws(LogError) -> Bool {
+    func advanceLogStartDurably(to offset: Offset, _ reason: RemovalReason) throws(LogError) -> Bool
+    {
         let previous = log.earliestOffset
         guard offset > previous, decideRemoval(of: previous..<offset, reason).isPermitted,
             try log.advanceLogStart(to: offset)

@@ -14,7 +14,9 @@ extension Partition {
     ///   - divergence: The diverging epoch of the response, and the end offset of that epoch in the leader's log.
     ///   - leaderStart: The log start offset of the response.
     ///   - sender: The leadership to which the request was sent.
-    func truncate(after divergence: OffsetAndEpoch, leaderStart: Offset, from sender: PartitionLeadership)
+    func truncate(
+        after divergence: OffsetAndEpoch, leaderStart: Offset, from sender: PartitionLeadership
+    )
         throws(LogError)
     {
         guard let follower, !lifecycle.isPaused else { return }
@@ -99,7 +101,8 @@ extension Partition {
             ["partition": name, "from": log.logEndOffset.rawValue, "to": offset.rawValue])
         let isEmpty = log.logStartOffset == log.logEndOffset
         if isEmpty || offset > log.logEndOffset || offset < log.logStartOffset {
-            let removal = removalOfWholeLog(restartingAt: offset, impact: impact(ofRestartingAt: offset))
+            let removal = removalOfWholeLog(
+                restartingAt: offset, impact: impact(ofRestartingAt: offset))
             return try setAside(removal) { [self] destination throws(LogError) in
                 try restartLog(at: offset, movingSegmentsTo: destination)
             }
@@ -145,7 +148,9 @@ extension Partition {
             leaderHighWatermark: leaderHighWatermark,
             lastEpoch: keepsSourceEpochs ? assigned.leaderEpoch : log.latestEpoch)
         if follower?.applyLeaderHighWatermark(leaderHighWatermark) == true { highWatermarkMoved() }
-        guard logStart > log.earliestOffset, logStart <= highWatermark, let sender = followedLeadership else { return }
+        guard logStart > log.earliestOffset, logStart <= highWatermark,
+            let sender = followedLeadership
+        else { return }
         do throws(LogError) {
             try advanceLogStartDurably(to: logStart, .leaderLogStart(sender, logStart))
             fetchWatches.recordChange()

@@ -149,6 +149,25 @@ extension Partition {
         return copy
     }
 
+    /// Closes the future log of a move for a clean shutdown, so that the next process can resume the move. Returns the
+    /// directory of that log, or nil if the replica has no move that may be resumed. Blocks on disk I/O.
+    func suspendMove() -> LogDirectoryHandle? {
+        // Apache Kafka would promote an incomplete future log if the metadata assigns the replica to its directory.
+        guard lifecycle.source == .ownLog, let moved = future, !moved.directory.isOffline,
+            context.image.partition(key)?.directory(on: context.nodeID) != moved.directory.id
+        else { return nil }
+        do throws(LogError) {
+            try moved.log.close()
+        } catch {
+            reportFailure(of: nil, in: moved.directory, error)
+            return nil
+        }
+        future = nil
+        moved.stop()
+        lifecycle.replacementEnded()
+        return moved.directory
+    }
+
     /// Cancels a move between log directories or an attempt of a rebuild. The partial future log has no
     /// readers, so it is deleted immediately unless its directory is offline.
     func discardReplacement() {

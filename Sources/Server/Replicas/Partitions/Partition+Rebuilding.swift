@@ -21,7 +21,9 @@ extension Partition {
         // In a topic that is not compacted, a gap may mean that the leader has lost records. A copy of the leader's log
         // could then lack records that this replica still has.
         guard !lifecycle.isSwapping else { return }
-        if settings.cleaning != nil, let end = try endOfMissedRecords(in: records, leaderHighWatermark: leaderHighWatermark) {
+        if settings.cleaning != nil,
+            let end = try endOfMissedRecords(in: records, leaderHighWatermark: leaderHighWatermark)
+        {
             if !log.needsRebuild {
                 try log.setNeedsRebuild(true)
                 context.node.log.info(

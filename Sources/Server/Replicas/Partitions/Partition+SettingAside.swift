@@ -84,7 +84,8 @@ extension Partition {
             return try remove(nil)
         }
         var entry = SetAsideEntry(
-            removal.offset == nil ? .logReset : .truncation, of: name, topicID: key.topicID, offsets: tail.offsets,
+            removal.offset == nil ? .logReset : .truncation, of: name, topicID: key.topicID,
+            offsets: tail.offsets,
             at: context.loop.wallTime, uniqueID: context.node.world.entropy.next())
         entry.impact = impactOfKeeping(removal)
         entry.highWatermark = highWatermark

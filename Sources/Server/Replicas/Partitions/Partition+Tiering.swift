@@ -92,7 +92,8 @@ extension Partition {
     /// replica that waits to become the leader. If the log ends below `offset`, the log is emptied and restarts at
     /// `offset`. Does nothing while appends are blocked or a truncation is pending.
     package func restoreLogStart(_ offset: Offset) {
-        guard isWaitingToLead, offset > log.earliestOffset, !areAppendsBlocked, !lifecycle.isTruncating
+        guard isWaitingToLead, offset > log.earliestOffset, !areAppendsBlocked,
+            !lifecycle.isTruncating
         else { return }
         do throws(LogError) {
             guard offset <= log.logEndOffset else { return try truncateFullyAndStart(at: offset) }

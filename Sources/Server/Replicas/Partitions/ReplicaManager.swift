@@ -24,7 +24,8 @@ package final class ReplicaManager {
     /// The number of replacement logs that the `ReplicaRebuilder`s of this shard are building.
     var rebuildAttempts = 0
     /// Receives each decision about a removal of records. The simulator checks the evidence of these decisions.
-    package var removalObserver: ((PartitionKey, Range<Offset>, RemovalReason, RemovalPolicy.Decision) -> Void)?
+    package var removalObserver:
+        ((PartitionKey, Range<Offset>, RemovalReason, RemovalPolicy.Decision) -> Void)?
     var appendWorkBudget = AppendWorkBudget()
     var followerMemory = FollowerMemoryCheck()
     /// The rejected batches of idempotent producers, which the leader uses to keep their retries in sequence order.

@@ -71,7 +71,9 @@ final class ReplicaRebuilder {
 
     /// Records that the log is about to receive batches with offset gaps below `end`.
     func missedRecords(below end: Offset) {
-        if state.replacement?.extendLeaderSection(to: end) == false { partition.abandonCopyFromLeader() }
+        if state.replacement?.extendLeaderSection(to: end) == false {
+            partition.abandonCopyFromLeader()
+        }
     }
 
     private func resumeFetching() {
@@ -243,7 +245,8 @@ final class ReplicaRebuilder {
             leaderResponded(highWatermark: response.highWatermark)
             // A Kafka leader returns only committed records, and may need this follower in the ISR to commit them.
             if response.records.isEmpty, response.highWatermark <= future.log.logEndOffset {
-                return fail(.failure("the leader has not committed the records that the copy needs"))
+                return fail(
+                    .failure("the leader has not committed the records that the copy needs"))
             }
             guard let end = future.appendFromLeader(response.records, below: leaderSectionEnd)
             else { return }

@@ -200,7 +200,6 @@ package final class FetchSessionManager: SessionWatchListener {
 
     private static func targets(of request: FetchRequest, version: Int16) -> [FetchPartitionParams]
     {
-        let isFromNode = request.replicaState.replicaEpoch >= 0
         var targets: [FetchPartitionParams] = []
         for topic in request.topics {
             let reference: TopicReference =
@@ -215,7 +214,7 @@ package final class FetchSessionManager: SessionWatchListener {
                         lastFetchedEpoch: LeaderEpoch(partition.lastFetchedEpoch),
                         logStartOffset: Offset(partition.logStartOffset),
                         knownHighWatermark: Offset(partition.highWatermark),
-                        logCopy: isFromNode ? LogCopyField(in: partition.unknownTaggedFields) : nil))
+                        logCopy: LogCopyField(in: partition.unknownTaggedFields)))
             }
         }
         return targets

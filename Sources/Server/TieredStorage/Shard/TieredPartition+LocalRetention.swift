@@ -116,7 +116,9 @@ extension TieredPartition {
             let removal = try log.deleteUploadedSegments(
                 below: end, age: nil, bytes: log.size(ofSegmentsEndingAbove: end),
                 highWatermark: partition.highWatermark, now: context.loop.wallTime,
-                isPermitted: { partition.decideRemoval(of: $0, .uploaded(below: offset)).isPermitted })
+                isPermitted: {
+                    partition.decideRemoval(of: $0, .uploaded(below: offset)).isPermitted
+                })
             guard let removal else { return }
             manager.replicaManager.maintenance.handleDeletedSegments(removal, of: partition)
         } catch {

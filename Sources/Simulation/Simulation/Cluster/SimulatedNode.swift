@@ -279,10 +279,14 @@ public final class SimulatedNode: @unchecked Sendable {
         loop.afterTurn = { [unowned self, checker, disk] in
             guard let shardStatus = server.shardStatus(on: loop) else { return }
             if !exchange(&observesRemovals, with: true) {
-                server.observeRemovals(on: loop) { removals.append(ObservedRemoval(of: $1, in: $0, $2, $3)) }
+                server.observeRemovals(on: loop) {
+                    removals.append(ObservedRemoval(of: $1, in: $0, $2, $3))
+                }
             }
             defer {
-                for removal in exchange(&removals, with: []) { checker.observe(removal, on: incarnation.node) }
+                for removal in exchange(&removals, with: []) {
+                    checker.observe(removal, on: incarnation.node)
+                }
             }
             if shardStatus.hasOfflineDirectory, !disk.hasFailed, loop.process.isAlive {
                 checker.report(

@@ -16,7 +16,8 @@ extension ManifestHead {
         for flag in [isTiered, hasOtherReplicas, isRecoveryPointStale] { writer.bool(flag) }
         let offsets: [Offset?] = [
             startOffset, gapEnd, unlistedEnd, swapRange?.lowerBound, swapRange?.upperBound,
-            loss?.provenEnd, loss?.unreliableOffset, retained?.logStartOffset, retained?.recoveryPoint,
+            loss?.provenEnd, loss?.unreliableOffset, retained?.logStartOffset,
+            retained?.recoveryPoint,
             retained?.cleanedUpTo, retained?.highWatermark, retained?.logEndOffset,
         ]
         for offset in offsets { writer.int64(offset?.rawValue ?? -1) }

@@ -14,7 +14,8 @@ public struct ReplicaHealth: Hashable, Sendable {
         /// True if the log's journal was missing or corrupt, so that the log may have lost records beyond `provenEnd`.
         public var isJournalLost: Bool
 
-        public init(provenEnd: Offset, unreliableOffset: Offset? = nil, isJournalLost: Bool = false) {
+        public init(provenEnd: Offset, unreliableOffset: Offset? = nil, isJournalLost: Bool = false)
+        {
             self.isJournalLost = isJournalLost
             self.provenEnd = provenEnd
             self.unreliableOffset = unreliableOffset
@@ -24,7 +25,8 @@ public struct ReplicaHealth: Hashable, Sendable {
         public func merged(with earlier: Loss?) -> Loss {
             Loss(
                 provenEnd: max(provenEnd, earlier?.provenEnd ?? provenEnd),
-                unreliableOffset: [unreliableOffset, earlier?.unreliableOffset].compactMap { $0 }.min(),
+                unreliableOffset: [unreliableOffset, earlier?.unreliableOffset].compactMap { $0 }
+                    .min(),
                 isJournalLost: isJournalLost || earlier?.isJournalLost == true)
         }
     }

@@ -46,8 +46,22 @@ struct ReplayJournalCommand {
             host.output.line(outcome.summary(of: path))
             if let problem = outcome.problem(at: path) { problems.append(problem) }
         }
+        if let problem = repairMetadataEpochs() { problems.append(problem) }
         guard problems.isEmpty else { throw .failed(problems.joined(separator: " ")) }
         return ExitCode.success
+    }
+
+    /// Repairs the leader epoch checkpoint of the metadata log. Returns the reason if that repair has failed.
+    private func repairMetadataEpochs() -> String? {
+        let path = PathName.join(node.metadataDirectory, TopicPartition.metadata.description)
+        do throws(LogError) {
+            if try OfflineHandOver.repairEpochCheckpoint(in: path, on: host.fileSystem) {
+                host.output.line("\(path): repaired the leader epoch checkpoint.")
+            }
+            return nil
+        } catch {
+            return LogDirectory.errorMessage(for: error, at: path)
+        }
     }
 
     /// Returns the ID of a log directory. Throws if the directory does not belong to the configured node.

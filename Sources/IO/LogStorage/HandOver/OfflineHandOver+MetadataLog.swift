@@ -1,0 +1,40 @@
+internal import Model
+public import Ports
+internal import Records
+
+extension OfflineHandOver {
+    /// Replaces the leader epoch checkpoint of the closed log in `directory` if that file contradicts the batches.
+    /// Returns true if the file has changed. Blocks on disk I/O.
+    ///
+    /// A node syncs the checkpoint of its metadata log late, so a power loss can leave an outdated file, which Apache
+    /// Kafka would trust. This method changes no segment, because only Raft may truncate the metadata log.
+    public static func repairEpochCheckpoint(in directory: String, on fileSystem: any FileSystem)
+        throws(LogError) -> Bool
+    {
+        let file = LeaderEpochFile(in: directory, on: fileSystem)
+        var stored = LeaderEpochCache()
+        do throws(LogError) {
+            stored = LeaderEpochCache(try file.read() ?? [])
+        } catch .corruptFile {
+            // An unreadable file contradicts every batch, as a missing file does.
+        } catch {
+            throw error
+        }
+        var (repaired, isContradicted) = (stored, false)
+        var end: Offset?
+        try ReadOnlyLog(in: directory, on: fileSystem).forEachBatch { batch in
+            // Recovery ends the log at the first hole.
+            guard end ?? batch.baseOffset == batch.baseOffset else { return false }
+            if end == nil { repaired.truncateEnd(at: batch.baseOffset) }
+            end = batch.nextOffset
+            repaired.assign(batch.header.partitionLeaderEpoch, at: batch.baseOffset)
+            if stored.entries.isEmpty || !matchesEpochCache(batch.header, stored) {
+                isContradicted = true
+            }
+            return true
+        }
+        guard isContradicted else { return false }
+        try onDisk { () throws(FileError) in try file.write(repaired.entries, isDurable: true) }
+        return true
+    }
+}
