@@ -1,5 +1,6 @@
 import Model
 import Replication
+import TestSupport
 import Testing
 
 @Suite("The rules for removing records")
