@@ -32,7 +32,7 @@ struct LeaderEpochCheckpointTests {
     }
 
     @Test func `an outdated checkpoint of a closed log is repaired once`() throws {
-        let test = try TestLog(LogConfiguration())
+        var test = try TestLog(LogConfiguration())
         for value in 0..<25 { try test.append([value], epoch: value < 20 ? 0 : 2) }
         try test.log.close()
         let name = TestLog.directory + "/leader-epoch-checkpoint"
