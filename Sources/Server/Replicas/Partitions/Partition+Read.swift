@@ -147,7 +147,6 @@ extension Partition {
         if let corruptRange, corruptRange.from <= target.fetchOffset {
             return .damagedRecords(isUnrepaired: corruptRange.isUnrepaired)
         }
-        // A follower may have to replace damaged records that the leader cannot commit without that follower.
         let bound = max(result.readableEnd, min(target.logCopy?.end ?? .none, log.logEndOffset))
         let end = min(bound, corruptRange?.from ?? bound)
         guard target.fetchOffset >= end || replicaManager.descriptors.mayOpenFiles() else {
