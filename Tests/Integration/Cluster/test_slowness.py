@@ -1,6 +1,5 @@
 """Slow or stalled disks, links, name servers and log readers must give a slow cluster, never a stopped one."""
 
-import asyncio
 import fcntl
 import os
 import signal
@@ -14,7 +13,7 @@ from confluent_kafka import Producer
 
 from support import TEST_PROGRAMS
 from support.cluster import BINARY, Cluster
-from support.tcp_proxy import TCPProxy
+from support.tcp_proxy import LatencyProxy
 
 FOREVER_MS = 600_000
 
@@ -31,18 +30,6 @@ def probe(node, path):
 
 def metric(node, name):
     return sum(float(line.split()[-1]) for line in node.metrics().splitlines() if line.startswith(name))
-
-
-class DelayingProxy(TCPProxy):
-    """A proxy that delays every byte."""
-
-    def __init__(self, targets, one_way_delay):
-        self.delay = one_way_delay
-        super().__init__(targets)
-
-    async def send(self, data, writer, sent):
-        await asyncio.sleep(self.delay)
-        writer.write(data)
 
 
 class Slowness(unittest.TestCase):
@@ -153,7 +140,7 @@ class Slowness(unittest.TestCase):
     def test_cluster_forms_with_slow_dns_and_a_slow_network(self):
         self.prepare(3)
         proxy_ports = {n: self.cluster.controller_port(n) + 10 for n in self.cluster.nodes}
-        proxy = DelayingProxy({port: self.cluster.controller_port(n) for n, port in proxy_ports.items()}, 0.2)
+        proxy = LatencyProxy({port: self.cluster.controller_port(n) for n, port in proxy_ports.items()}, 0.2)
         self.addCleanup(proxy.stop)
         for node in self.nodes:
             node.write_config(

@@ -1,34 +1,17 @@
 """Tests that change data capture fails or warns whenever PostgreSQL no longer delivers every change."""
 
-import asyncio
 import json
 import os
 import shutil
 import signal
 import subprocess
-import threading
 
 from support.connect.change_capture import ITEMS
 from support.connect.databases import eventually
 from support.connect.postgres_capture import SIGNALS, CaptureTestCase
-from support.tcp_proxy import TCPProxy
+from support.tcp_proxy import LatencyProxy
 
 SNAPSHOT = """INSERT INTO signals (type, data) VALUES ('execute-snapshot', '{"data-collections": ["public.%s"]}')"""
-
-
-class StreamDelayingProxy(TCPProxy):
-    """A proxy that holds back the command START_REPLICATION until the test sets `released`."""
-
-    def __init__(self, targets):
-        self.holding, self.released = threading.Event(), threading.Event()
-        super().__init__(targets)
-
-    async def send(self, data, writer, sent):
-        while b"START_REPLICATION" in data and not self.released.is_set():
-            self.holding.set()
-            await asyncio.sleep(0.05)
-        writer.write(data)
-        await writer.drain()
 
 
 class History(CaptureTestCase):
@@ -97,7 +80,7 @@ class History(CaptureTestCase):
         self.create_standby_signal()
         self.postgres.start()
         port = self.cluster.port_base + 70
-        proxy = StreamDelayingProxy({port: self.postgres.port})
+        proxy = LatencyProxy({port: self.postgres.port}, held=b"START_REPLICATION")
         self.addCleanup(proxy.stop)
         self.worker.create(self.name, {**self.config, "database.port": str(port)})
         self.resume_connector()

@@ -65,11 +65,13 @@ class StallingProxy(TCPProxy):
 class LatencyProxy(TCPProxy):
     """A proxy that delays all bytes by `delay` seconds in each direction, and does not limit the bandwidth.
 
-    A test may change the delay.
+    A test may change the delay. If `held` is given, the proxy also holds back the data that contains these bytes: it
+    sets the event `holding`, and waits until the test sets the event `released`.
     """
 
-    def __init__(self, targets, delay=0):
-        self.delay = delay
+    def __init__(self, targets, delay=0, held=None):
+        self.delay, self.held = delay, held
+        self.holding, self.released = threading.Event(), threading.Event()
         super().__init__(targets)
 
     async def copy(self, reader, writer):
@@ -79,6 +81,9 @@ class LatencyProxy(TCPProxy):
             with contextlib.suppress(OSError), contextlib.closing(writer):
                 while (entry := await delayed.get())[1]:
                     await asyncio.sleep(entry[0] - loop.time())
+                    while self.held and self.held in entry[1] and not self.released.is_set():
+                        self.holding.set()
+                        await asyncio.sleep(0.05)
                     writer.write(entry[1])
                     await writer.drain()
 
