@@ -51,8 +51,10 @@ class LostQuorum(HealthCase):
         cluster.nodes[3].kill()
         page = console.wait("cluster", lambda page: page["metadata"]["isStale"])
         self.assertGreater(page["metadata"]["ageMs"], 5000)
-        self.assertEqual([broker["state"] == "up" for broker in page["brokers"]], [True, False, False])
-        self.assertEqual([broker["outOfSync"] for broker in page["brokers"]], [0, 3, 3])
+        # The frozen broker only times out, which does not show that it has failed.
+        states = ["up", "unverified", "unreachable"]
+        page = console.wait("cluster", lambda page: [broker["state"] for broker in page["brokers"]] == states)
+        self.assertEqual([broker["outOfSync"] for broker in page["brokers"]], [0, 0, 3])
         self.assertGreater(page["totals"]["offline"], 0)
         self.assertEqual(console.get("topics")["topics"][0]["underReplicated"], 3)
         self.assertFalse(cluster.nodes[1].is_ready())

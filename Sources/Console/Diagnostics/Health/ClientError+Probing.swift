@@ -15,7 +15,7 @@ extension ClientError {
     }
 
     /// True if the error is not a timeout, or if an attempt has failed for another reason before the timeout.
-    var hasCauseOtherThanTimeout: Bool {
+    package var hasCauseOtherThanTimeout: Bool {
         guard case .timedOut(_, _, let cause?) = self else { return !isTimeout }
         return FailureEvidence(cause) != .timeout
     }

@@ -82,7 +82,7 @@ final class ClusterView: Sendable {
 
     /// Returns the topology to show, and the observed state of its brokers.
     ///
-    /// If the metadata is stale, this method removes the unresponsive brokers from the leaders and ISRs, as an active
+    /// If the metadata is stale, this method removes the unreachable brokers from the leaders and ISRs, as an active
     /// controller would. Otherwise the pages would show the replicas of these brokers as healthy.
     func observedTopology() async throws(ClientError) -> (
         topology: Topology, brokers: BrokerObservations
@@ -91,7 +91,7 @@ final class ClusterView: Sendable {
         let brokers = await monitor.observe(topology)
         return (
             brokers.isMetadataStale
-                ? topology.excludingFailedBrokers(brokers.unreachable) : topology,
+                ? topology.excludingFailedBrokers(brokers.brokers(in: .unreachable)) : topology,
             brokers
         )
     }

@@ -57,7 +57,8 @@ extension APICall {
         let fenced = topology.brokers.filter { !$0.isUp }.map(\.id)
         return object([
             "metadata": Self.metadataStatusJSON(of: observed),
-            "unavailableBrokers": observed.unreachable.union(fenced).sorted(),
+            "unavailableBrokers": observed.brokers(in: .unreachable, .unverified).union(fenced)
+                .sorted(),
         ])
     }
 

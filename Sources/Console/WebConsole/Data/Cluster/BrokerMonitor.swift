@@ -11,12 +11,14 @@ struct BrokerObservations: Sendable {
         case up
         /// The broker responds, but reports that it cannot serve.
         case notReady = "not-ready"
-        /// The metadata lists the broker as running, but the broker does not respond to the console.
+        /// The metadata lists the broker as running, but the console's request fails or reaches another server.
         case unreachable
+        /// The console's request has timed out, which does not show that the broker has failed (decision 0504).
+        case unverified
         case down
     }
 
-    /// The reason why each unreachable or not-ready broker is in that state.
+    /// The reason why each unreachable, unverified or not-ready broker is in that state.
     fileprivate(set) var problems: [Int32: String] = [:]
     fileprivate var states: [Int32: State] = [:]
     /// The age of the topology's metadata, or nil if the broker that supplied the metadata does not report its age.
@@ -30,8 +32,10 @@ struct BrokerObservations: Sendable {
 
     func state(of broker: Int32) -> State { states[broker] ?? .down }
 
-    /// The brokers that the metadata lists as running, but that do not respond.
-    var unreachable: Set<Int32> { Set(states.filter { $0.value == .unreachable }.keys) }
+    /// Returns the unfenced brokers that are in one of these states.
+    func brokers(in selected: State...) -> Set<Int32> {
+        Set(states.filter { selected.contains($0.value) }.keys)
+    }
 }
 
 /// A monitor that probes each broker directly. The metadata alone does not show whether a broker is running, because
@@ -46,7 +50,7 @@ actor BrokerMonitor {
         let response: CachedValue<Result<ClusterDescription, ClientError>>
     }
 
-    /// How long a broker may take to respond before it counts as unreachable.
+    /// How long a broker may take to respond before it counts as unverified.
     private static let timeout = Duration.milliseconds(2_500)
     /// How long the previous response is used while the next request is in flight.
     private static let responseAgeMax = Duration.seconds(4)
@@ -67,7 +71,9 @@ actor BrokerMonitor {
         for (id, response) in responses {
             switch response {
             case .failure(let error):
-                (observations.states[id], observations.problems[id]) = (.unreachable, "\(error)")
+                observations.states[id] =
+                    error.hasCauseOtherThanTimeout ? .unreachable : .unverified
+                observations.problems[id] = "\(error)"
             case .success(let cluster)
             where cluster.clusterID != topology.clusterID
                 || cluster.healthReport?.brokerID.rawValue ?? id != id:

@@ -7,12 +7,14 @@ const FAULT_LABELS = { down: 'Down', unreachable: 'Unreachable', 'not-ready': 'N
 
 export function brokerBadges(cluster, broker) {
   const fault = FAULT_LABELS[broker.state];
-  const isBehind = !fault && broker.outOfSync > 0;
+  const isUnverified = broker.state === 'unverified';
+  const isBehind = broker.state === 'up' && broker.outOfSync > 0;
   const drain = drainBadge(liveBalancer(5).data?.balancer, broker);
   return [
     fault && badge('bad', fault),
+    isUnverified && badge('warning', 'Unverified'),
     isBehind && badge('warning', 'Catching up', 'sync'),
-    drain ?? (!fault && !isBehind && badge('good', 'Up')),
+    drain ?? (broker.state === 'up' && !isBehind && badge('good', 'Up')),
     cluster.controllerId === broker.id && badge('info', 'Controller', 'cluster'),
   ];
 }

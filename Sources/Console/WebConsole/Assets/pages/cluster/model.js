@@ -62,7 +62,7 @@ function recentLeaderMoves(previous, topics, time) {
   return moves;
 }
 
-/** True if the broker is fenced or does not respond to the console. */
+/** True if the broker is fenced, or if the console cannot connect to it. A timeout does not count. */
 export const isUnavailable = ({ state }) => state === 'down' || state === 'unreachable';
 
 /** Returns the key in `REPLICA_STYLES` for the replica of `partition` on `broker`. */

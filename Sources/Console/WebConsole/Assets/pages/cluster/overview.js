@@ -50,7 +50,7 @@ function clusterFigures(cluster) {
   const up = brokers.filter((broker) => broker.state === 'up').length;
   // A count of zero would suggest that the cluster is healthy. Show zero only if the metadata is current and every
   // running broker has responded.
-  const isConfirmed = !isOutOfDate() && !brokers.some((broker) => broker.state === 'unreachable');
+  const isConfirmed = !isOutOfDate() && !brokers.some(({ state }) => ['unreachable', 'unverified'].includes(state));
   const problemCount = (value) => (value > 0 || isConfirmed ? count(value) : 'Unknown');
   const latest = (name) => history[name].at(-1);
   return statisticsRow([
