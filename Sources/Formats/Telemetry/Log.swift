@@ -1,6 +1,6 @@
 private import Synchronization
 
-/// A named logger. Fields are evaluated only if the line is written.
+/// A named logger. Fields are evaluated only if the line is written or the failure observer reads them.
 public final class Log: Sendable {
     public let name: String
     private let threshold: Atomic<Int>
@@ -27,6 +27,7 @@ public final class Log: Sendable {
     public func write(
         _ level: LogLevel, _ event: String, _ fields: @autoclosure () -> LogFields = [:]
     ) {
+        if level >= .warn { output.reportFailure(level, event, fields) }
         guard isEnabled(level) else { return }
         output.write(level, event, fields())
     }
@@ -37,6 +38,7 @@ public final class Log: Sendable {
         _ level: LogLevel, _ event: String, peer: String,
         _ fields: @autoclosure () -> LogFields = [:]
     ) {
+        if level >= .warn { output.reportFailure(level, event, fields) }
         guard isEnabled(level) else { return }
         output.writeLimited(level, event, peer: peer, fields)
     }

@@ -1,6 +1,10 @@
 internal import Model
 private import Synchronization
 
+/// A function that receives a warning or an error, and that may read the event's fields by name.
+package typealias FailureObserver =
+    @Sendable (_ level: LogLevel, _ event: String, _ readFields: () -> [String: String]) -> Void
+
 /// The output shared by a node's loggers. It adds timestamps, applies rate limits and passes lines to the sink.
 final class LogOutput: Sendable {
     private let clock: @Sendable () -> Timestamp
@@ -8,6 +12,7 @@ final class LogOutput: Sendable {
     private let format: LogFormat
     private let limiter = LogRateLimiter()
     private let summaries = Mutex(PartitionEventSummaries())
+    private let failureObserver = Mutex<FailureObserver?>(nil)
 
     init(
         format: LogFormat, clock: @escaping @Sendable () -> Timestamp,
@@ -16,6 +21,15 @@ final class LogOutput: Sendable {
         self.format = format
         self.clock = clock
         self.sink = sink
+    }
+
+    func setFailureObserver(_ observer: @escaping FailureObserver) {
+        failureObserver.withLock { $0 = observer }
+    }
+
+    func reportFailure(_ level: LogLevel, _ event: String, _ fields: () -> LogFields) {
+        guard let observer = failureObserver.withLock({ $0 }) else { return }
+        observer(level, event) { Dictionary(fields().pairs.map { ($0.key, $0.value) }) { $1 } }
     }
 
     func reportSuppressed() {

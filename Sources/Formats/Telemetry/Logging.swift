@@ -60,6 +60,12 @@ public final class Logging: Sendable {
         }
     }
 
+    /// Passes every later warning and error to `observer`, on the thread that logs it. The observer also receives the
+    /// events that a log level or a rate limit keeps out of the log.
+    package func observeFailures(_ observer: @escaping FailureObserver) {
+        output.setFailureObserver(observer)
+    }
+
     /// Logs the number of suppressed events for each elapsed rate-limit interval. Call this method periodically.
     public func reportSuppressed() { output.reportSuppressed() }
 }

@@ -214,7 +214,9 @@ final class SocketServer: ListenerManager {
             acceptor.take().connectionManager.expectsBrokers(on: context)
         }
         options.connectionRejected = {
-            acceptor.take().connectionManager.countRejection(.descriptors, by: context)
+            // The listener closes the socket without reading the peer's address.
+            acceptor.take().connectionManager.recordRejection(
+                .descriptors, of: "unknown", by: context)
         }
         options.acceptDelay = { [node] in
             let delay = node.connections.recordAccept(

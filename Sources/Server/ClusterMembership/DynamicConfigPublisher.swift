@@ -52,6 +52,7 @@ package final class DynamicConfigPublisher {
     func publish(_ image: MetadataImage) {
         guard hasChanges, case .idle = state else { return }
         hasChanges = false
+        node.health.withSustainedFailures { $0.configsChanged() }
         let configs = DynamicConfigs(of: node.configuration.nodeID, in: image)
         if self.configs == nil, node.world.resolveSecretFiles != nil { scheduleSecretFileCheck() }
         self.configs = configs

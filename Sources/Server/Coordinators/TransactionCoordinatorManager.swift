@@ -95,7 +95,7 @@ package final class TransactionCoordinatorManager {
                     let cause =
                         "AddPartitionsToTxn does not reach the coordinator on broker \(leader.rawValue)"
                     health.withRequestFailures {
-                        $0.recordFailure(of: .coordinator, cause: cause, at: loop.now)
+                        $0.recordCoordinatorFailure(cause: cause, at: loop.now)
                     }
                 }
                 done(result.code)

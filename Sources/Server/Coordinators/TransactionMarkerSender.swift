@@ -222,7 +222,7 @@ final class TransactionMarkerSender {
                 "writing transaction markers fails with \(cause.name)", context.loop.now
             )
             context.node.health.withRequestFailures {
-                $0.recordFailure(of: .coordinator, cause: text, at: now)
+                $0.recordCoordinatorFailure(cause: text, at: now)
             }
         }
         let backoff = Self.backoffMin.doubled(most, upTo: Self.backoffMax)

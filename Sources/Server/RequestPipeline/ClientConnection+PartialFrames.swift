@@ -116,7 +116,7 @@ extension ClientConnection {
         server.context.node.log.write(
             .warn, "partialRequestTimedOut", peer: PeerAddress.host(of: peer),
             [
-                "peer": peer, "bytes": partialFrame.byteCount,
+                "peer": peer, "listener": server.listener.name, "bytes": partialFrame.byteCount,
                 "cause": "The client did not finish sending the request in time, and other "
                     + "requests are waiting for its memory.",
             ])

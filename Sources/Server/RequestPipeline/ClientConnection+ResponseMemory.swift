@@ -134,6 +134,9 @@ extension ClientConnection {
         server.metrics.limitReached(limit)
         server.context.node.log.write(
             .warn, "connectionClosedByLimit", peer: PeerAddress.host(of: peer),
-            ["peer": peer, "limit": limit.rawValue, "cause": cause])
+            [
+                "peer": peer, "listener": server.listener.name, "limit": limit.rawValue,
+                "cause": cause,
+            ])
     }
 }

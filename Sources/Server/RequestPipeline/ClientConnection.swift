@@ -64,7 +64,10 @@ package final class ClientConnection: ConnectionHandler {
     /// requests.
     package var isFromNode: Bool? {
         didSet {
-            guard let provisionalPool else { return }
+            guard let provisionalPool else {
+                if oldValue == nil { server.listenerMetrics.activity.connectionEstablished() }
+                return
+            }
             if isFromNode == true {
                 provisionalPool.admitToReserve(self)
             } else {
@@ -285,6 +288,9 @@ package final class ClientConnection: ConnectionHandler {
             context.header.apiKey, isFollower: isFromFollower && context.header.apiKey == .fetch,
             latency: connection.loop.clock - context.receivedAt, at: connection.loop.now)
         if !isRecordedAsClient { recordAsClient(if: context.header) }
+        if isFromNode != true {
+            server.listenerMetrics.activity.requestCompleted(context.header.apiKey)
+        }
         guard !isClosed else { return }
         if let quota = context.quota {
             server.metrics.requestQuotas.record(quota, throttleTime: quota.throttleTime)

@@ -150,24 +150,13 @@ package final class ConnectionManager {
             && context.image.allBrokers.contains { $0.id != context.nodeID }
     }
 
-    /// Counts a rejected connection, and reports it to the health model.
-    package func countRejection(_ reason: ConnectionRejection, by listener: ListenerContext) {
-        context.metrics.network.listener(listener.name).connectionRejected(reason)
-        guard let failure = reason.failure else { return }
-        context.node.health.withRequestFailures {
-            $0.recordFailure(
-                of: failure, cause: "listener \(listener.name): \(reason.cause)",
-                at: context.loop.now)
-        }
-    }
-
     /// Counts and logs a rejected connection.
-    func recordRejection(
+    package func recordRejection(
         _ reason: ConnectionRejection, of peer: String, by listener: ListenerContext
     ) {
-        countRejection(reason, by: listener)
+        context.metrics.network.listener(listener.name).connectionRejected(reason)
         var fields: LogFields = ["peer": peer, "listener": listener.name, "cause": reason.cause]
-        if let failure = reason.failure { fields.append("remedy", failure.remedies.text) }
+        if !reason.remedies.isEmpty { fields.append("remedy", reason.remedies.text) }
         context.node.log.write(
             .warn, "connectionRejected", peer: PeerAddress.host(of: peer), fields)
     }

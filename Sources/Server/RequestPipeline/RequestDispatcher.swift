@@ -148,12 +148,16 @@ package final class RequestDispatcher {
         switch reason {
         case .invalidFrame(let length):
             listenerMetrics.requestRejected()
+            var fields: LogFields = [
+                "peer": connection.peer, "listener": listener.name, "length": length,
+                "cause": invalidFrameCause(length, on: connection),
+            ]
+            let software = connection.identity.software
+            if software != .unknown || connection.isFromNode != nil {
+                fields.append("software", "\(software.name) \(software.version)")
+            }
             context.node.log.write(
-                .warn, "invalidFrame", peer: PeerAddress.host(of: connection.peer),
-                [
-                    "peer": connection.peer, "listener": listener.name, "length": length,
-                    "cause": invalidFrameCause(length, on: connection),
-                ])
+                .warn, "invalidFrame", peer: PeerAddress.host(of: connection.peer), fields)
         case .failed(let error) where error.kind == .insecure:
             listenerMetrics.connectionRejected(.tlsHandshake)
             context.node.log.write(

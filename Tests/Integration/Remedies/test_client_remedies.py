@@ -49,6 +49,34 @@ class Requests(RemedyCase):
         found = self.follow("raise max.connections", by=lambda: self.set_broker_config("max.connections.per.ip=100"))
         self.assertEqual(found["connections-rejected"]["severity"], "warning", "the other hosts can still connect")
 
+    @ends("requests-failing")
+    def test_lowering_a_timeout_that_the_broker_rejects_ends_the_failures_of_an_api(self):
+        timeout = {"SessionTimeoutMs": 2**30}
+
+        def join():
+            protocols = [{"Name": "range", "Metadata": b""}]
+            with RawClient(self.cluster.port(1), timeout=TIMEOUT) as client:
+                client.call("FindCoordinator", 0, Key="impatient")
+                client.call("JoinGroup", 4, GroupId="impatient", ProtocolType="x", Protocols=protocols, **timeout)
+
+        self.repeat(join)
+        found = self.follow("correct the cause", by=lambda: timeout.update(SessionTimeoutMs=6_000))
+        self.assertIn("INVALID_SESSION_TIMEOUT", found["requests-failing"]["evidence"])
+
+    @ends("task-failing")
+    def test_freeing_the_port_of_a_dynamic_listener_and_changing_a_config_opens_the_listener(self):
+        listeners = f"{self.nodes[1].properties['listeners']},EXTRA://127.0.0.1:{self.cluster.port(9)}"
+        protocols = "PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,EXTRA:PLAINTEXT"
+        self.set_broker_config(f"listeners=[{listeners}],listener.security.protocol.map=[{protocols}]")
+        self.nodes[1].terminate(TIMEOUT)
+        occupant = self.enterContext(socket.create_server(("127.0.0.1", self.cluster.port(9))))
+        self.start(1)
+        self.follow(
+            "opens the listener again", by=lambda: (occupant.close(), self.set_broker_config("log.roll.ms=9999999"))
+        )
+        socket.create_connection(("127.0.0.1", self.cluster.port(9)), TIMEOUT).close()
+        self.keeps_cluster = False
+
     def set_quota(self, rate):
         self.tool("configs", "--alter", "--client", "raw", "--add-config", f"producer_byte_rate={rate}")
 

@@ -67,7 +67,10 @@ class UnreachableBrokerCase(unittest.TestCase):
         self.wait_for_leaders([3], "new")
         self.assert_leaders_stay(successors, 4)
         self.assertTrue(self.cluster.nodes[2].is_ready() and self.cluster.nodes[3].is_ready())
-        self.assertEqual(json.loads(self.tool("status", "--json", check=False).stdout)["health"], "unavailable")
+        # The other brokers serve all clients, so the fault only reduces the redundancy.
+        eventually(
+            lambda: json.loads(self.tool("status", "--json", check=False).stdout)["health"] == "degraded", "degraded"
+        )
         end_fault()
         self.wait_for_leaders([1, 1])
         self.cluster.nodes[1].wait_ready(120)

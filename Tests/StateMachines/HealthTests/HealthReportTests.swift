@@ -22,6 +22,8 @@ struct HealthReportTests {
         let verdicts: [(String, HealthVerdict)] = [
             ("no fault", .healthy), ("a single replica", .healthy),
             ("a broker denies access", .unverified),
+            ("the configs of a topic cannot be read", .unverified),
+            ("the offsets of a group cannot be read", .unverified),
             ("the quorum may not be described", .unverified),
             ("a controller was not queried", .unverified),
             ("a killed node", .degraded), ("a voter has a new disk", .degraded),
@@ -207,6 +209,8 @@ struct RemedyTests {
             ("a certificate with 13 days left", "trust store", "DATA LOSS"),
             ("no quorum leader", "metadata log is full or stalled", "retention"),
             ("a full disk", "a single segment needs retention.ms", "local.retention"),
+            ("a nearly full disk", "enlarge", "DATA LOSS"),
+            ("a full disk of a broker that has failed over", "enlarge", "DATA LOSS"),
             ("a full disk", "lower retention.bytes", "local.retention"),
             ("a full disk with uploaded segments", "local.retention.bytes=1", "lower retention"),
             ("the eligible replica is down", "--election-type unclean", "decommission"),

@@ -78,17 +78,15 @@ struct RequestFailureTrackerTests {
         #expect(tracker.failingServices(at: time(2)).isEmpty)
     }
 
-    @Test
-    func `two failovers are separate streaks, but slowly repeated connections are one streak`() {
+    @Test func `the coordinator errors of two failovers are separate streaks`() {
         var tracker = RequestFailureTracker()
         for second in [0, 1, 12, 13] {
-            tracker.recordFailure(of: .connectionLimit, cause: "x", at: time(second))
-            tracker.recordFailure(of: .coordinator, cause: "x", at: time(second))
+            tracker.recordCoordinatorFailure(cause: "x", at: time(second))
         }
-        let durations = [13, 17, 29].map { second in
+        let durations = [13, 17].map { second in
             tracker.failingServices(at: time(second)).map(\.duration.components.seconds)
         }
-        #expect(durations == [[13, 1], [13], []])
+        #expect(durations == [[1], []])
     }
 
     @Test func `the number of streaks is limited, and new streaks replace ended streaks`() {

@@ -54,6 +54,9 @@ extension Situation {
         Situation("an isolated broker", "error isolated-broker") {
             $0.brokers[1].isIsolated = true
         },
+        Situation("a stalled disk of a broker that has failed over", "warning broker-not-ready") {
+            ($0.brokers[0].problem, $0.partition.leader) = ("stalled", BrokerID(2))
+        },
         Situation("a stalled disk", "error broker-not-ready") { $0.brokers[1].problem = "stalled" },
         Situation("two leaders observe one slow disk", "warning slow-replica") {
             for id in [BrokerID(1), BrokerID(3)] {
@@ -101,8 +104,11 @@ extension Situation {
         Situation("the configs of a broker cannot be read", "warning broker-unknown") {
             $0.brokers[1].replicaSettingsFailure = "denied"
         },
-        Situation("the configs of a topic cannot be read", "note topics-unknown") {
+        Situation("the configs of a topic cannot be read", "warning topics-unknown") {
             $0.partition.minInSync = nil
+        },
+        Situation("the offsets of a group cannot be read", "warning broker-unknown") {
+            $0.groupsFailure = "denied"
         },
         Situation("a broker was not queried", "warning broker-unknown") {
             $0.nodes[BrokerID(2)] = nil
@@ -210,13 +216,20 @@ extension Situation {
     ]
 
     private static let clients: [Situation] = [
-        Situation("connections are rejected briefly", "") { $0.fail(.connectionLimit, seconds: 9) },
-        Situation("one host has reached its connection limit", "warning connections-rejected") {
-            $0.fail(.addressLimit, seconds: 10)
+        Situation("some connections fail", "warning connections-rejected") {
+            $0.fail(.listener, "L")
         },
         Situation("file descriptors are exhausted", "error connections-rejected") {
-            $0.fail(.fileDescriptors, seconds: 10)
+            $0.fail(.listener, "L", isOutage: true)
+            $0[node: 1].sustainedFailures[0].remedy = Remedy.raiseDescriptorLimit.description
         },
+        Situation("an API fails", "warning requests-failing") { $0.fail(.api, "Produce") },
+        Situation("a partition rejects every write", "warning writes-failing") {
+            $0.fail(.api, "Produce")
+            $0.fail(.partition, $0.partition.name.description)
+        },
+        Situation("a task fails", "warning task-failing") { $0.fail(.task, "jwksReloadFailed") },
+        Situation("clients briefly find no coordinator", "") { $0.fail(.coordinator, seconds: 9) },
         Situation("clients find no coordinator", "error coordinator-failing") {
             $0.fail(.coordinator, seconds: 10)
         },
@@ -233,6 +246,10 @@ extension Situation {
     private static let disks: [Situation] = [
         Situation("a nearly full disk", "warning disk-space") { $0.setFree(bytes: 9 << 20) },
         Situation("a full disk", "error disk-space") { $0.setFree(bytes: 4_096) },
+        Situation("a full disk of a broker that has failed over", "warning disk-space") {
+            $0.setFree(bytes: 4_096)
+            $0.partition.leader = BrokerID(2)
+        },
         Situation("a write ran out of space", "error disk-space") {
             $0[node: 1].directories[0].state = .full
         },
@@ -417,6 +434,11 @@ extension ClusterObservations {
 
     fileprivate mutating func fail(_ kind: FailingService.Kind, seconds: Int) {
         self[node: 1].failingServices = [.init(kind: kind, duration: .seconds(seconds), cause: "x")]
+    }
+
+    fileprivate mutating func fail(_ scope: Failure.Scope, _ name: String, isOutage: Bool = false) {
+        self[node: 1].sustainedFailures.append(
+            .init(scope: scope, name: name, duration: .seconds(10), cause: "x", isOutage: isOutage))
     }
 
     fileprivate mutating func fail(_ operation: FailingRequests.Operation, seconds: Int) {

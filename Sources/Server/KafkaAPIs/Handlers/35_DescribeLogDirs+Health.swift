@@ -66,6 +66,7 @@ extension Shard {
 /// The part of a node's observations that is computed from the partitions of one data loop.
 package struct ShardObservations: Sendable {
     let logBytes: Int64
+    let logGrowth: LogGrowth
     let tieredPartitions: [TieredPartitionStatus]
     let mirrors: [MirrorObservation]
     let fencedTopics: [Identifier]
@@ -76,6 +77,9 @@ package struct ShardObservations: Sendable {
     package init(of shard: Shard) {
         let partitions = shard.context.isClosed ? [] : Array(shard.replicaManager.partitions.values)
         logBytes = partitions.reduce(0) { $0 + ($1.isOffline ? 0 : $1.log.size) }
+        logGrowth = partitions.reduce(into: LogGrowth()) {
+            $1.addGrowth(to: &$0, at: shard.context.loop.wallTime)
+        }
         let mayBeTiered = partitions.contains {
             $0.settings.tiering != nil || $0.log.remoteStartOffset != nil
         }
@@ -108,11 +112,13 @@ extension NodeObservations {
         (uptime, stall) = (node.health.uptime(at: loop.now), node.health.stall(at: loop.now))
         unreachablePeers = node.health.unreachablePeers
         if isBroker { replicaSettings = shards.first?.replicaSettings ?? [:] }
+        let growth = shards.reduce(into: LogGrowth()) { $0.add($1.logGrowth) }
         directories = node.configuration.directories.sorted().map { path in
             let handle = storage.directories.first { $0.path == path }
             var directory = node.health.directory(at: path, now: loop.now)
             directory.path = node.world.absolutePath(path)
             directory.isMetadataOnly = !node.configuration.logDirectories.contains(path)
+            if !directory.isMetadataOnly { directory.bytes = directory.bytes.map(growth.applied) }
             if handle?.isFull == true { directory.state = .full }
             if handle?.isOffline == true { directory.state = .offline }
             return directory
@@ -130,6 +136,7 @@ extension NodeObservations {
         outdatedReplicas = shards.flatMap(\.outdatedReplicas).sorted { $0.partition < $1.partition }
         failingRequests = node.health.withRequestFailures { $0.failingRequests(at: loop.now) }
         failingServices = node.health.withRequestFailures { $0.failingServices(at: loop.now) }
+        sustainedFailures = node.health.withSustainedFailures { $0.sustainedFailures(at: loop.now) }
         let settings = node.configuration.settings
         let lifetimeMax =
             settings.duration("transaction.max.timeout.ms")

@@ -1,16 +1,24 @@
-internal import Health
-internal import Model
+internal import Configuration
+package import Health
+internal import LogStorage
+package import Model
 internal import Ports
 internal import Replication
 internal import ServerCore
 
 extension Partition {
-    /// Reports a failed write to the health model, unless the producer has caused the error or has chosen the wrong
-    /// broker.
+    /// Reports a failed write to the health model. An error that the producer may have caused counts only as long as no
+    /// other write to the partition succeeds.
     func writeFailed(_ result: ProducePartitionResult) {
         let isBrokersFault = [.kafkaStorageError, .notEnoughReplicas, .notLeaderOrFollower]
             .contains(result.error)
-        if isBrokersFault { record(.write, result.error, result.message) }
+        if isBrokersFault { return record(.write, result.error, result.message) }
+        guard assigned.leader == context.nodeID, !isOffline, let origin = result.error.failureOrigin
+        else { return }
+        let cause = result.error.name + (result.message.map { " (\($0))" } ?? "")
+        var failure = Failure(.partition, name.description, origin: origin, cause: cause)
+        failure.logEnd = log.logEndOffset
+        context.node.health.withSustainedFailures { $0.record(failure, at: context.loop.now) }
     }
 
     /// Reports a consumer's failed read to the health model, unless the consumer has caused the error.
@@ -18,6 +26,19 @@ extension Partition {
         let isBrokersFault = [.kafkaStorageError, .corruptMessage, .notLeaderOrFollower]
             .contains(error)
         if isBrokersFault { record(.read, error, "offset \(offset.rawValue)") }
+    }
+
+    /// Adds the expected growth of this replica's local log to `growth`, for the disk forecast.
+    package func addGrowth(to growth: inout LogGrowth, at now: Timestamp) {
+        guard !isOffline else { return }
+        var retention = (time: settings.log.retentionAge, bytes: settings.log.retentionBytes)
+        if let tiering = settings.tiering, !tiering.isCopyDisabled {
+            retention = (tiering.localRetention, tiering.localRetentionBytes)
+        }
+        let segment = (age: settings.log.segmentAge, bytes: Int64(settings.log.segmentBytes))
+        growth.addLog(
+            size: log.size, bytesPerSecond: log.bytesPerSecond(at: now),
+            limits: LogGrowth.Limits(retention: retention, segment: segment))
     }
 
     private func record(

@@ -9,8 +9,8 @@ internal import Telemetry
 internal import Wire
 
 /// The observer of the responses that one shard sends to its clients. It logs recurring request failures, reports
-/// unavailable coordinators and blocked clients to the health model, and writes the audit log. Any event loop may call
-/// its methods.
+/// failed requests and blocked clients to the health model, and writes the audit log. Any event loop may call its
+/// methods.
 package final class RequestMonitor: Sendable {
     /// The properties of a request that the monitor logs.
     struct Request {
@@ -27,11 +27,9 @@ package final class RequestMonitor: Sendable {
     /// The time for which a consumer must wait at one offset before the monitor logs the wait.
     static let waitDurationMin = Duration.seconds(30)
 
-    /// The errors that are steps of a protocol rather than failures. A busy cluster returns them all the time.
-    private static let expectedErrors: Set<ErrorCode> = [
-        .rebalanceInProgress, .memberIdRequired, .concurrentTransactions, .electionNotNeeded,
-        .topicAlreadyExists,
-        .offsetMovedToTieredStorage, .throttlingQuotaExceeded,
+    /// The APIs without which a producer or a consumer cannot work, besides `coordinatorAPIs`.
+    private static let applicationAPIs: Set<ApiKey> = [
+        .produce, .fetch, .metadata, .findCoordinator, .heartbeat, .shareFetch, .shareAcknowledge,
     ]
 
     /// The errors that the health model counts as an unavailable coordinator.
@@ -79,11 +77,13 @@ package final class RequestMonitor: Sendable {
         {
             // The cause omits the name of the group or the transaction, which not every user may describe.
             health.withRequestFailures {
-                $0.recordFailure(
-                    of: .coordinator, cause: "\(api) fails with \(entry.code.name)", at: loop.clock)
+                $0.recordCoordinatorFailure(
+                    cause: "\(api) fails with \(entry.code.name)", at: loop.clock)
             }
+        } else if let failure = Self.failure(of: request, errors) {
+            health.withSustainedFailures { $0.record(failure, at: loop.clock) }
         }
-        for entry in errors.entries where !Self.expectedErrors.contains(entry.code) {
+        for entry in errors.entries where !ErrorCode.protocolSteps.contains(entry.code) {
             let key = RepeatedFailureDetector.Key(
                 api: api, error: entry.code, resource: entry.resource)
             record(
@@ -92,6 +92,27 @@ package final class RequestMonitor: Sendable {
                 entry.message ?? Self.usualCause(of: entry.code)
             }
         }
+    }
+
+    /// Returns the failure that a response with errors represents, or nil if the health model exempts these errors.
+    private static func failure(of request: Request, _ errors: ResponseErrors) -> Failure? {
+        let api = request.header.apiKey
+        let entry =
+            errors.entries.first { $0.code.failureOrigin == .unknown }
+            ?? errors.entries.first { $0.code.failureOrigin == .client }
+        let affectsApplications = applicationAPIs.contains(api) || coordinatorAPIs.contains(api)
+        guard let entry, let origin = entry.code.failureOrigin,
+            affectsApplications || origin != .client
+        else { return nil }
+        // The message of a coordinator can name a group or a transaction, which not every user may describe.
+        let message = coordinatorAPIs.contains(api) || api == .findCoordinator ? nil : entry.message
+        let detail = (message ?? usualCause(of: entry.code)).map { " (\($0))" } ?? ""
+        var failure = Failure(.api, "\(api)", origin: origin, cause: entry.code.name + detail)
+        failure.host = PeerAddress.host(of: request.peer)
+        failure.affectsApplications = affectsApplications
+        // Working clients rarely request metadata, so a single failing client sends most of these requests.
+        if api == .metadata { failure.listener = request.listener }
+        return failure
     }
 
     /// Records that a consumer has received no records of `partition`, although the log continues beyond `offset`.

@@ -21,14 +21,13 @@ public enum ConnectionRejection: String, CaseIterable, Sendable {
         }
     }
 
-    /// The failure that the health model reports, or nil if the client has caused the rejection.
-    package var failure: FailingService.Kind? {
+    /// The remedies that the log event and the health finding show. The list is empty if the client must act.
+    package var remedies: [Remedy] {
         switch self {
-        case .connectionLimit: .connectionLimit
-        case .addressLimit: .addressLimit
-        case .descriptors: .fileDescriptors
-        case .memoryLimit: .memoryLimit
-        case .creationRate, .tlsHandshake: nil
+        case .connectionLimit, .addressLimit: [.closeUnusedConnections, .raiseConnectionLimits]
+        case .descriptors: [.closeUnusedConnections, .raiseDescriptorLimit]
+        case .memoryLimit: [.closeUnusedConnections, .raiseMemoryLimit]
+        case .creationRate, .tlsHandshake: []
         }
     }
 }

@@ -1,3 +1,4 @@
+internal import Health
 public import Model
 internal import Telemetry
 public import Wire
@@ -29,6 +30,13 @@ public final class NetworkMetrics {
         let newMetrics = ListenerMetrics(registry, name)
         listeners[name] = newMetrics
         return newMetrics
+    }
+
+    /// Passes the activity of all listeners since the previous call to `tracker`.
+    func reportActivity(to tracker: inout SustainedFailureTracker, at now: Instant) {
+        for (name, metrics) in listeners {
+            metrics.activity.report(to: &tracker, listener: name, at: now)
+        }
     }
 
     public func readingPaused() { paused.add() }
@@ -78,6 +86,7 @@ public final class NetworkMetrics {
 
 /// One loop's metrics of the connections to one listener.
 public final class ListenerMetrics {
+    package let activity = ListenerActivity()
     private let connections: Gauge
     private let created: Counter
     private let closed: Counter

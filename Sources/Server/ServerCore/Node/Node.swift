@@ -126,6 +126,7 @@ public final class Node: Sendable {
         health = NodeHealth(
             dataLoopCount: world.dataLoops.count, metadataDirectory: configuration.metadataDirectory
         )
+        health.observeFailures(in: logging, clockOf: world.metadataLoop)
         slowReplicas = SlowReplicaMonitor(
             thresholdMs: configuration.settings.int("replica.slow.threshold.ms"), log: log,
             metrics: metrics)

@@ -1,6 +1,8 @@
 package import Health
 public import Model
+internal import Ports
 internal import Synchronization
+internal import Telemetry
 
 /// The conditions that `/ready` and `/live` report besides the broker state, and the node's observations for the health
 /// model. Usable from any thread.
@@ -56,6 +58,7 @@ public final class NodeHealth: Sendable {
     private let state: Mutex<State>
     private let disks = Mutex<[String: DiskUsage]>([:])
     private let requestFailures = Mutex(RequestFailureTracker())
+    private let sustainedFailures = Mutex(SustainedFailureTracker())
     private let openTransactions = Mutex(HangingTransactionDetector())
 
     init(dataLoopCount: Int, metadataDirectory: String) {
@@ -222,11 +225,29 @@ extension NodeHealth {
         }
     }
 
-    /// Gives `body` exclusive access to the record of the requests and connections that keep failing.
+    /// Gives `body` exclusive access to the record of the partitions and coordinators that keep failing.
     package func withRequestFailures<Result: Sendable>(
         _ body: (inout RequestFailureTracker) -> Result
     ) -> Result {
         requestFailures.withLock { body(&$0) }
+    }
+
+    /// Gives `body` exclusive access to the record of the failures of listeners, APIs and tasks. `body` must not log.
+    package func withSustainedFailures<Result: Sendable>(
+        _ body: (inout SustainedFailureTracker) -> Result
+    ) -> Result {
+        sustainedFailures.withLock { body(&$0) }
+    }
+
+    /// Records the failures among the node's log events, so that the log and the health model cannot disagree.
+    func observeFailures(in logging: Logging, clockOf loop: any EventLoop) {
+        logging.observeFailures { [weak self, weak loop] level, event, readFields in
+            guard let self, let loop,
+                let failure = FailureEvents.failure(
+                    of: event, isError: level == .error, readFields: readFields)
+            else { return }
+            withSustainedFailures { $0.record(failure, at: loop.clock) }
+        }
     }
 
     /// Gives `body` exclusive access to the record of the open transactions.

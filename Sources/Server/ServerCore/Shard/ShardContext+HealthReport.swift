@@ -1,4 +1,5 @@
 internal import Configuration
+internal import Health
 internal import Metadata
 internal import Model
 internal import Ports
@@ -9,9 +10,11 @@ extension ShardContext {
     /// The lowest age at which metadata counts as stale. A controller failover takes less time.
     private static let staleMetadataAgeMin = Duration.seconds(5)
 
-    /// Records that this loop is responsive, and logs another loop that is blocked and therefore cannot log.
+    /// Records that this loop is responsive and what its listeners have served. Also logs another loop that is blocked
+    /// and therefore cannot log.
     package func recordLiveness() {
         node.health.dataLoopRan(index, at: loop.now)
+        node.health.withSustainedFailures { metrics.network.reportActivity(to: &$0, at: loop.now) }
         guard let cause = node.health.unloggedBlockedLoop(at: loop.now) else { return }
         node.log.error("eventLoopBlocked", ["cause": cause])
     }

@@ -112,6 +112,9 @@ extension ClusterObservations {
 
     private func reachabilityFinding(_ broker: BrokerObservation) -> HealthFinding? {
         let (id, address) = (broker.id.rawValue, broker.address)
+        var addressSeverity: HealthFinding.Severity {
+            hasFailedOver(from: broker.id) ? .warning : .error
+        }
         switch broker.reachability {
         case .reachable, .notProbed:
             // A node's metrics and its console do not reach the node through its advertised address.
@@ -119,7 +122,7 @@ extension ClusterObservations {
                 let reason = node.advertisedAddressFailure
             else { return nil }
             return HealthFinding(
-                .error, .advertisedListener,
+                addressSeverity, .advertisedListener,
                 "Broker \(id) is running, but its advertised address is unreachable, and no client has used it.",
                 evidence: "\(address): \(reason)",
                 remedies: [.advertiseReachableAddress(of: broker.id), .connectThroughPublishedPort])
@@ -129,7 +132,7 @@ extension ClusterObservations {
                 evidence: "\(address): \(reason)", remedies: remedies(toRestore: [broker.id]))
         case .advertisedAddressUnreachable(let reason):
             return HealthFinding(
-                .error, .advertisedListener,
+                addressSeverity, .advertisedListener,
                 "Broker \(id) is running, but its advertised address is unreachable from here.",
                 evidence: "\(address): \(reason)",
                 remedies: [.advertiseReachableAddress(of: broker.id)])
@@ -193,7 +196,7 @@ extension ClusterObservations {
             if let problem = reportedProblem(of: broker.id) {
                 findings.append(
                     HealthFinding(
-                        .error, .brokerNotReady,
+                        hasFailedOver(from: broker.id) ? .warning : .error, .brokerNotReady,
                         "Broker \(id) reports that it cannot serve requests.", evidence: problem,
                         remedies: [.readLog(of: broker.id)]))
             }

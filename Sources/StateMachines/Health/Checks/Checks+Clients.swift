@@ -6,12 +6,13 @@ extension ClusterObservations {
     var clientFindings: [HealthFinding] {
         observedNodes.flatMap {
             $0.failingRequestFindings + $0.failingServiceFindings + $0.hangingTransactionFindings
+                + $0.sustainedFailureFindings
         }
     }
 }
 
 extension NodeObservations {
-    /// How long requests or connections must fail before they are reported. A failover or a repair takes less time.
+    /// How long requests must fail before they are reported. A failover or a repair takes less time.
     private static let failureNotice = Duration.seconds(10)
 
     /// Reports the partitions whose writes or reads keep failing.
@@ -33,8 +34,7 @@ extension NodeObservations {
         }
     }
 
-    /// Reports a node that keeps rejecting connections, clients that keep finding no coordinator, and clients that a
-    /// quota blocks.
+    /// Reports clients that keep finding no coordinator, and clients that a quota blocks.
     fileprivate var failingServiceFindings: [HealthFinding] {
         failingServices.filter { $0.duration >= Self.failureNotice }.map { failing in
             let evidence = "for \(failing.duration.rounded): \(failing.cause)"
@@ -44,29 +44,63 @@ extension NodeObservations {
                     .error, .coordinatorFailing,
                     "Groups or transactions keep failing on broker \(id.rawValue), because a coordinator is "
                         + "unavailable or cannot write.",
-                    evidence: evidence, remedies: failing.kind.remedies)
+                    evidence: evidence,
+                    remedies: [.restoreInternalTopics, .repairCoordinatorWrites])
             case .quota:
                 // The finding is only a warning, because the quota protects the other clients as intended.
                 return HealthFinding(
                     .warning, .clientThrottled,
                     "A quota blocks a client of broker \(id.rawValue) for so long that its requests time out.",
-                    evidence: evidence, remedies: failing.kind.remedies
-                ).about(broker: id)
-            case .addressLimit:
-                // The finding is only a warning, because the limit protects the other hosts as intended.
-                return HealthFinding(
-                    .warning, .connectionsRejected,
-                    "Node \(id.rawValue) keeps rejecting the connections of a host that has reached its limit.",
-                    evidence: evidence, remedies: failing.kind.remedies
-                ).about(broker: id)
-            case .connectionLimit, .fileDescriptors, .memoryLimit:
-                return HealthFinding(
-                    .error, .connectionsRejected,
-                    "Node \(id.rawValue) keeps rejecting connections.", evidence: evidence,
-                    remedies: failing.kind.remedies
+                    evidence: evidence, remedies: [.raiseQuota]
                 ).about(broker: id)
             }
         }
+    }
+
+    /// Reports the listeners, APIs, partitions and tasks that keep failing for any cause (decision 0518).
+    fileprivate var sustainedFailureFindings: [HealthFinding] {
+        let rejected = sustainedFailures.filter { $0.scope == .partition }
+        // The findings about partitions describe the failed Produce and Fetch requests more precisely.
+        let operations = failingRequests.filter { $0.duration >= Self.failureNotice }.map(
+            \.operation)
+        let described = [
+            "Produce": !rejected.isEmpty || operations.contains(.write),
+            "Fetch": operations.contains(.read),
+        ]
+        let others = sustainedFailures.filter {
+            $0.scope != .partition && described[$0.name] != true
+        }
+        let partitions = Set(rejected.compactMap { TopicPartition(parsing: $0.name) }).sorted()
+        return (rejected.prefix(1) + others).map { finding(of: $0, rejected: partitions) }
+    }
+
+    /// - Parameter rejected: The partitions in which every write fails.
+    private func finding(of failure: SustainedFailure, rejected: [TopicPartition]) -> HealthFinding
+    {
+        let (node, name) = (id.rawValue, failure.name)
+        let (check, problem): (HealthCheck, String) =
+            switch failure.scope {
+            case .listener:
+                (
+                    .connectionsRejected,
+                    "Connections to listener \(name) of node \(node) keep failing."
+                )
+            case .api: (.requestsFailing, "\(name) requests keep failing on node \(node).")
+            case .partition:
+                (
+                    .writesFailing,
+                    "Broker \(node) rejects every write to \(abbreviatedList(rejected))."
+                )
+            case .task: (.taskFailing, "A background task of node \(node) has failed: \(name).")
+            case .configuration:
+                (.taskFailing, "Node \(node) could not apply its dynamic configs: \(name).")
+            }
+        let isPartition = failure.scope == .partition
+        let period = failure.duration >= .seconds(1) ? "for \(failure.duration.rounded): " : ""
+        return HealthFinding(
+            failure.isOutage ? .error : .warning, check, problem, evidence: period + failure.cause,
+            remedies: Remedy.forSustained(failure, on: id)
+        ).about(broker: isPartition ? nil : id, partitions: isPartition ? rejected : [])
     }
 
     fileprivate var hangingTransactionFindings: [HealthFinding] {

@@ -9,8 +9,29 @@ extension ClusterObservations {
             return node.diskFindings(
                 leading: partitions.filter { $0.leader == node.id }.map(\.name),
                 uploadedTopic: topicWithMostUploadedBytes(on: node.id),
-                isRedundant: node.isBroker && acceptsWrites(inPartitionsOf: node.id))
+                isRedundant: node.isBroker && acceptsWrites(inPartitionsOf: node.id)
+            ).map { adjustedToClients($0, of: node.id) }
         }
+    }
+
+    /// Returns a finding about a lack of space as a warning if clients are not affected. The operator then has time
+    /// to add space, so the warning omits the remedies that discard data.
+    private func adjustedToClients(_ finding: HealthFinding, of id: BrokerID) -> HealthFinding {
+        guard finding.isOf(.diskSpace, .diskInodes),
+            finding.severity != .error || hasFailedOver(from: id)
+        else { return finding }
+        return HealthFinding(
+            .warning, finding.check, finding.problem, evidence: finding.evidence,
+            remedies: finding.remedies.filter { !$0.discardsData }
+        ).about(broker: id).due(at: finding.deadline)
+    }
+
+    /// Returns true if other brokers have taken over the partitions of this broker, and accept writes without it. A
+    /// fault of such a broker only reduces the redundancy.
+    func hasFailedOver(from id: BrokerID) -> Bool {
+        let partitions = partitions
+        return hasAllTopics && partitions.contains { $0.replicas.first == id }
+            && !partitions.contains { $0.leader == id } && acceptsWrites(inPartitionsOf: id)
     }
 
     /// Returns true if every known partition with a replica on this broker has a leader and enough in-sync replicas.
@@ -56,7 +77,10 @@ extension NodeObservations {
                         isRedundant ? .warning : .error, .failedDirectory,
                         "A log directory of \(isBroker ? "broker" : "controller") \(id.rawValue) is offline.",
                         evidence: "\(directory.path): KAFKA_STORAGE_ERROR",
-                        remedies: [.repairDirectory(of: id), .replaceDirectory]
+                        remedies: [
+                            .repairDirectory(of: id),
+                            isRedundant ? .replaceRedundantDirectory : .replaceDirectory,
+                        ]
                     ).about(broker: id)
                 ]
             }
@@ -116,8 +140,6 @@ extension DirectoryObservation {
 
     /// The share of free bytes or inodes below which a disk is reported.
     private static let lowShare = 0.10
-    /// A disk is reported if it is expected to run out of bytes or inodes within this time.
-    private static let notice = Duration.hours(24)
     /// The free bytes and inodes that a broker needs to accept appends and to roll a segment.
     private static let freeMin: (bytes: Int64, inodes: Int64) = (1 << 20, 8)
     /// A disk with at least this many free bytes is not reported as nearly full if the node's logs are smaller than the
@@ -159,6 +181,6 @@ extension DirectoryObservation {
     }
 
     private static func trend(of capacity: Capacity) -> Level {
-        capacity.timeLeft.map { $0 < notice } == true ? .runningOut : .ample
+        capacity.timeLeft.map { $0 < LogGrowth.period } == true ? .runningOut : .ample
     }
 }

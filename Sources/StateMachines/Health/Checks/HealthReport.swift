@@ -97,6 +97,13 @@ extension ClusterObservations {
                     unverified: .quorumUnknown, "The metadata quorum was not examined.",
                     reason: reason, remedies: [.repeatCheck(after: reason)]))
         }
+        if let groupsFailure {
+            findings.append(
+                HealthFinding(
+                    unverified: .brokerUnknown,
+                    "The committed offsets of some groups could not be read.",
+                    reason: groupsFailure, remedies: [.repeatWithGroupPermission]))
+        }
         // Other checks report the brokers that are fenced or that the observer cannot reach.
         let expected = brokers.filter {
             !$0.isFenced && [.reachable, .notProbed].contains($0.reachability)
@@ -138,13 +145,12 @@ extension ClusterObservations {
         }
         let unknown = topics.filter { $0.partitions.contains { $0.minInSync == nil } }
         guard hasAllTopics, !unknown.isEmpty else { return findings }
-        // A note suffices, because a partition that is below its minimum ISR is also reported as under-replicated.
         return findings + [
             HealthFinding(
-                .note, .topicsUnknown,
+                unverified: .topicsUnknown,
                 "The configs of \(counted(unknown.count, "topic")) could not be read, so min.insync.replicas and "
                     + "unclean.leader.election.enable were not checked.",
-                evidence: abbreviatedList(unknown.map(\.name)),
+                reason: abbreviatedList(unknown.map(\.name)),
                 remedies: [.repeatWithConfigPermission])
         ]
     }

@@ -14,6 +14,7 @@ package enum HealthCheck: String, CaseIterable, Sendable {
     case duplicateBrokerID = "duplicate-broker-id"
     case clockSkew = "clock-skew"
     case connectionsRejected = "connections-rejected"
+    case taskFailing = "task-failing"
 
     // The metadata quorum.
     case quorumMajority = "quorum-majority"
@@ -45,6 +46,7 @@ package enum HealthCheck: String, CaseIterable, Sendable {
     // The requests of clients.
     case writesFailing = "writes-failing"
     case readsFailing = "reads-failing"
+    case requestsFailing = "requests-failing"
     case coordinatorFailing = "coordinator-failing"
     case clientThrottled = "client-throttled"
     case hangingTransaction = "hanging-transaction"

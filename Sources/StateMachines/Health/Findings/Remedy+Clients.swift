@@ -1,7 +1,25 @@
 package import Model
 
-/// The remedies for transactions and consumer groups.
+/// The remedies for failing clients, transactions and consumer groups.
 extension Remedy {
+    // MARK: Sustained failures
+
+    /// Returns the remedies for failures of any cause: the remedy that the node has logged, and a general remedy.
+    static func forSustained(_ failure: SustainedFailure, on id: BrokerID) -> [Remedy] {
+        let node = "node \(id.rawValue)"
+        let general =
+            switch failure.scope {
+            case .listener, .api, .partition:
+                "correct the cause in the settings of the cluster or of the clients; the log of \(node) names the "
+                    + "clients"
+            case .task, .configuration:
+                "correct the cause; the events \(failure.name) in the log of \(node) have the details"
+            }
+        // The text of a logged remedy does not separate the actions that discard data, so such a text is omitted.
+        let logged = failure.remedy.flatMap { $0.contains(lossLabel) ? nil : keepingData($0) }
+        return (logged.map { [$0] } ?? []) + [keepingData(general)]
+    }
+
     // MARK: Transactions
 
     /// Returns the remedy that lets the application commit its open transaction.

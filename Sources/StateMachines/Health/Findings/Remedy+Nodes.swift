@@ -160,6 +160,10 @@ extension Remedy {
         "repeat the check, with a principal that has the DescribeConfigs permission on the cluster and the topics"
     )
 
+    static let repeatWithGroupPermission = keepingData(
+        "repeat the check, with a longer --timeout-ms or with a principal that has the Describe permission on the "
+            + "groups")
+
     static func reachController(_ id: BrokerID) -> Remedy {
         .keepingData(
             "check that the brokers can open new connections to controller \(id.rawValue), and read its log"
@@ -183,13 +187,14 @@ extension Remedy {
         "raise the open file limit to \(descriptorLimitMin) or more (LimitNOFILE= in systemd, ulimit -n in a shell, "
             + "ulimits in Compose), and restart the node")
 
-    static let closeUnusedConnections = keepingData(
+    package static let closeUnusedConnections = keepingData(
         "stop or correct any client that opens connections without closing them")
 
-    static let raiseConnectionLimits = keepingData(
+    package static let raiseConnectionLimits = keepingData(
         "raise max.connections or max.connections.per.ip, which takes effect without a restart")
 
-    static let raiseMemoryLimit = keepingData("raise the node's memory limit, and restart the node")
+    package static let raiseMemoryLimit = keepingData(
+        "raise the node's memory limit, and restart the node")
 
     // MARK: Quorum
 
@@ -266,6 +271,10 @@ extension Remedy {
         .keepingData("repair or mount the disk, and restart node \(id.rawValue)")
     }
 
+    /// The same action for a directory whose partitions all have a leader in another directory.
+    static let replaceRedundantDirectory = keepingData(
+        replaceDirectory.action + ", which then copies the records from the leaders")
+
     static let replaceDirectory = discarding(
         "the records that no other broker has",
         "if the disk is lost, format an empty disk in its place or remove the directory from log.dirs, and restart "
@@ -307,16 +316,4 @@ extension Remedy {
         "the oldest records",
         "lower retention.bytes or retention.ms of a large topic; retention deletes only whole segments, so a "
             + "partition with a single segment needs retention.ms and loses all its records")
-}
-
-extension FailingService.Kind {
-    package var remedies: [Remedy] {
-        switch self {
-        case .connectionLimit, .addressLimit: [.closeUnusedConnections, .raiseConnectionLimits]
-        case .fileDescriptors: [.closeUnusedConnections, .raiseDescriptorLimit]
-        case .memoryLimit: [.closeUnusedConnections, .raiseMemoryLimit]
-        case .coordinator: [.restoreInternalTopics, .repairCoordinatorWrites]
-        case .quota: [.raiseQuota]
-        }
-    }
 }

@@ -13,6 +13,9 @@ package struct Remedy: Hashable, Sendable, CustomStringConvertible {
         (self.action, self.command, self.loss) = (action, command, loss)
     }
 
+    /// The words that start the text of a remedy that discards data.
+    static let lossLabel = "DATA LOSS"
+
     static func keepingData(_ action: String, run command: String? = nil) -> Remedy {
         Remedy(action: action, command: command, loss: nil)
     }
@@ -25,7 +28,7 @@ package struct Remedy: Hashable, Sendable, CustomStringConvertible {
 
     /// The remedy as one line. The command comes last, so that it can be copied.
     package var description: String {
-        (loss.map { "DATA LOSS, discards \($0): " } ?? "") + action
+        (loss.map { "\(Self.lossLabel), discards \($0): " } ?? "") + action
             + (command.map { ": \($0)" } ?? "")
     }
 

@@ -29,6 +29,8 @@ package struct ClusterObservations: Sendable {
     package var hasAllTopics = true
     /// The error that prevented listing or describing the topics.
     package var topicsFailure: String?
+    /// The errors that prevented reading the offsets of groups. Only `martlet status` reads these offsets.
+    package var groupsFailure: String?
     /// The responses of the brokers and of the dedicated controllers.
     package var nodes: [BrokerID: NodeResponse] = [:]
     /// The largest record timestamp of each partition. Only `martlet doctor` and its console page read the timestamps.

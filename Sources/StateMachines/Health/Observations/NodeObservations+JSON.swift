@@ -10,6 +10,8 @@ extension NodeObservations {
             let certificates = json.elements("certificates", Certificate.init(_:)),
             let failing = json.elements("failingRequests", FailingRequests.init(_:)),
             let services = json.elements("failingServices", FailingService.init(_:)),
+            let sustained = json["sustainedFailures"] == nil
+                ? [] : json.elements("sustainedFailures", SustainedFailure.init(_:)),
             let hanging = json.elements("hangingTransactions", HangingTransaction.init(_:)),
             let slow = json.elements("slowReplicas", SlowReplica.init(_:)),
             let tiered = json.elements("tieredPartitions", TieredPartitionStatus.init(_:)),
@@ -34,7 +36,7 @@ extension NodeObservations {
         }
         advertisedAddressFailure = json["advertisedAddressFailure"]?.string
         logBytes = json.integer("logBytes") ?? 0
-        outdatedReplicas = outdated
+        (outdatedReplicas, sustainedFailures) = (outdated, sustained)
         setAside = SetAsideSummary.all(in: summary)
     }
 
@@ -50,6 +52,7 @@ extension NodeObservations {
             "advertisedAddressFailure": advertisedAddressFailure,
             "failingRequests": failingRequests.map(\.json),
             "failingServices": failingServices.map(\.json),
+            "sustainedFailures": sustainedFailures.map(\.json),
             "hangingTransactions": hangingTransactions.map(\.json),
             "slowReplicas": slowReplicas.map(\.json),
             "outdatedReplicas": outdatedReplicas.map(\.json),
@@ -205,6 +208,25 @@ extension FailingService {
 
     fileprivate var json: JSONValue {
         ["kind": kind.rawValue, "durationMs": duration.inMilliseconds, "cause": cause]
+    }
+}
+
+extension SustainedFailure {
+    fileprivate init?(_ json: JSONValue) {
+        guard let scope = Failure.Scope(rawValue: json["scope"]?.string ?? ""),
+            let name = json["name"]?.string, let duration = json.duration("durationMs"),
+            let cause = json["cause"]?.string, let isOutage = json["isOutage"]?.bool
+        else { return nil }
+        self.init(
+            scope: scope, name: name, duration: duration, cause: cause,
+            remedy: json["remedy"]?.string, isOutage: isOutage)
+    }
+
+    fileprivate var json: JSONValue {
+        [
+            "scope": scope.rawValue, "name": name, "durationMs": duration.inMilliseconds,
+            "cause": cause, "remedy": remedy, "isOutage": isOutage,
+        ]
     }
 }
 

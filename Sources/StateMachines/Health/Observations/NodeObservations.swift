@@ -70,6 +70,7 @@ package struct NodeObservations: Hashable, Sendable {
     package var advertisedAddressFailure: String?
     package var failingRequests: [FailingRequests] = []
     package var failingServices: [FailingService] = []
+    package var sustainedFailures: [SustainedFailure] = []
     package var hangingTransactions: [HangingTransaction] = []
     package var slowReplicas: [SlowReplica] = []
     package var outdatedReplicas: [OutdatedReplica] = []
@@ -161,14 +162,6 @@ package struct FailingRequests: Hashable, Sendable {
 /// A failure that clients keep getting from a node, and that does not concern a particular partition.
 package struct FailingService: Hashable, Sendable {
     package enum Kind: String, CaseIterable, Sendable {
-        /// The node rejects connections because of `max.connections`.
-        case connectionLimit = "connection-limit"
-        /// The node rejects the connections of one host because of `max.connections.per.ip`.
-        case addressLimit = "address-limit"
-        /// The node rejects connections because most of its file descriptors are in use.
-        case fileDescriptors = "file-descriptors"
-        /// The node rejects connections because of its memory limit.
-        case memoryLimit = "memory-limit"
         /// The broker responds that a coordinator is unavailable or is still loading.
         case coordinator
         /// A quota blocks a client for a long time. `duration` is the throttle time.

@@ -1,6 +1,7 @@
 package import Model
 
-/// The record of the writes, reads, connections and coordinator requests that keep failing on a node.
+/// The record of the writes, reads and coordinator requests that keep failing because of the node. These failures
+/// count however few clients they affect. `SustainedFailureTracker` covers all other failures.
 ///
 /// A *streak* is a series of failures of the same kind, such as writes to one partition, without a long gap.
 /// Clients retry their requests, so a streak ends by itself when the requests succeed. Successful requests therefore
@@ -8,6 +9,9 @@ package import Model
 package struct RequestFailureTracker: Sendable {
     /// The longest gap between two failures of one streak.
     static let gapMax = Duration.seconds(10)
+    /// The longest gap between two failures of a coordinator. It is short, because clients look for a coordinator about
+    /// once a second, and two failovers must not count as one streak.
+    static let coordinatorGapMax = Duration.seconds(3)
     /// The time for which a streak is still reported after its latest failure.
     static let reportedAgeMax = Duration.seconds(3)
     /// The maximum number of streaks that are tracked at the same time. Further partitions are ignored.
@@ -28,7 +32,7 @@ package struct RequestFailureTracker: Sendable {
     }
 
     private var streaks: [Key: Streak] = [:]
-    private var serviceStreaks: [FailingService.Kind: Streak] = [:]
+    private var coordinatorStreak: Streak?
     /// Among the recorded throttles of at least `blockingThrottleTime`, the throttle that ends last.
     private var throttle: (end: Instant, failure: FailingService)?
     /// For each event loop index, the high watermarks of the partitions that the loop leads and that have uncommitted
@@ -50,12 +54,14 @@ package struct RequestFailureTracker: Sendable {
         }
     }
 
-    /// Records a rejected connection, or a request that found no coordinator.
-    package mutating func recordFailure(
-        of kind: FailingService.Kind, cause: String, at now: Instant
-    ) {
-        let start = serviceStreaks[kind].flatMap { now - $0.latest <= kind.gapMax ? $0.start : nil }
-        serviceStreaks[kind] = Streak(start: start ?? now, latest: now, cause: cause)
+    /// Records a request that found no coordinator, or a failed write of a coordinator.
+    package mutating func recordCoordinatorFailure(cause: String, at now: Instant) {
+        let start = currentCoordinatorStreak(at: now)?.start ?? now
+        coordinatorStreak = Streak(start: start, latest: now, cause: cause)
+    }
+
+    private func currentCoordinatorStreak(at now: Instant) -> Streak? {
+        coordinatorStreak.flatMap { now - $0.latest <= Self.coordinatorGapMax ? $0 : nil }
     }
 
     /// Records that a quota blocks a client for `length`. A blocked client sends no further request, so a single
@@ -70,18 +76,14 @@ package struct RequestFailureTracker: Sendable {
     /// Discards the recorded throttle, because its quota may no longer exist.
     package mutating func quotasChanged() { throttle = nil }
 
-    /// Returns the failures that are still in progress: the streaks of rejected connections and of coordinator errors,
-    /// and the throttle that blocks a client.
+    /// Returns the failures that are still in progress: the streak of coordinator errors, and the throttle that blocks
+    /// a client.
     package func failingServices(at now: Instant) -> [FailingService] {
         let throttled = throttle.flatMap { now < $0.end ? [$0.failure] : nil } ?? []
-        let failing: [FailingService] = FailingService.Kind.allCases.compactMap { kind in
-            guard let streak = serviceStreaks[kind], now - streak.latest <= kind.gapMax else {
-                return nil
-            }
-            return FailingService(
-                kind: kind, duration: streak.latest - streak.start, cause: streak.cause)
+        let failing = currentCoordinatorStreak(at: now).map {
+            [FailingService(kind: .coordinator, duration: $0.latest - $0.start, cause: $0.cause)]
         }
-        return failing + throttled
+        return (failing ?? []) + throttled
     }
 
     /// Records the high watermarks of the leaders that have uncommitted records. Each loop calls this method once a
@@ -114,11 +116,4 @@ package struct RequestFailureTracker: Sendable {
                 duration: streak.latest - streak.start, cause: streak.cause)
         }.sorted { ($0.partition, $0.operation.rawValue) < ($1.partition, $1.operation.rawValue) }
     }
-}
-
-extension FailingService.Kind {
-    /// The longest gap between two failures of one streak. The gap for coordinators is short, because clients look for
-    /// a coordinator about once a second, and two failovers must not count as one streak. The gap for connections is
-    /// long, because librdkafka waits for up to 15 s before it connects again.
-    fileprivate var gapMax: Duration { self == .coordinator ? .seconds(3) : .seconds(15) }
 }

@@ -22,11 +22,19 @@ struct GroupLags: Sendable {
     static let groupsPerBrokerMax = 1_000
     /// The number of groups in one OffsetFetch request (KIP-709).
     private static let groupsPerRequest = 200
+    /// The maximum number of retries after an error of a coordinator, and the delay before each retry.
+    private static let retriesMax = 6
+    private static let retryBackoff = Duration.milliseconds(500)
 
     /// The groups, sorted by descending lag.
     var groups: [Group] = []
-    /// The errors that may have caused groups to be missing from the result.
-    var errors: [String] = []
+    /// The errors of the requests for groups and their offsets.
+    var failures: [String] = []
+    /// The other reasons why groups may be missing from the result: a limit, or a broker that was not reached.
+    var omissions: [String] = []
+
+    /// All reasons why groups may be missing from the result.
+    var errors: [String] { failures + omissions }
 
     /// Fetches the committed offsets and high watermarks from all reachable brokers in parallel.
     static func fetch(_ snapshot: ClusterSnapshot, using probe: ClusterProbe) async -> GroupLags {
@@ -34,14 +42,14 @@ struct GroupLags: Sendable {
             snapshot.reachability[$0.id] == .reachable
         }
         var result = GroupLags()
-        for part in await mapNodesConcurrently(reachable, { await committedOffsets(at: $0, probe) })
-        {
+        for part in await mapNodesConcurrently(reachable, { await loadedOffsets(at: $0, probe) }) {
             // While a coordinator moves, two brokers can list the same group.
             let known = Set(result.groups.map(\.id))
             result.groups += part.groups.filter { !known.contains($0.id) }
-            result.errors += part.errors
+            result.failures += part.failures
+            result.omissions += part.omissions
         }
-        result.errors += snapshot.unfencedBrokers.filter { !reachable.contains($0) }.map {
+        result.omissions += snapshot.unfencedBrokers.filter { !reachable.contains($0) }.map {
             "broker \($0.id.rawValue) was not reached"
         }
         let leaders = Dictionary(
@@ -89,6 +97,20 @@ struct GroupLags: Sendable {
         }
     }
 
+    /// Returns the offsets of a broker's groups, and waits briefly for a coordinator that is loading or has moved.
+    private static func loadedOffsets(at node: NodeDescription, _ probe: ClusterProbe) async
+        -> GroupLags
+    {
+        var result = await committedOffsets(at: node, probe)
+        for _ in 0..<retriesMax {
+            guard result.failures.contains(where: { $0.contains("COORDINATOR") }),
+                await pause(for: retryBackoff)
+            else { break }
+            result = await committedOffsets(at: node, probe)
+        }
+        return result
+    }
+
     private static func committedOffsets(
         at node: NodeDescription, _ probe: ClusterProbe
     ) async -> GroupLags {
@@ -99,7 +121,7 @@ struct GroupLags: Sendable {
                 try await admin.listGroups(on: node.id)
             }.get().filter { $0.type != "Share" }
             if listed.count > groupsPerBrokerMax {
-                result.errors.append("\(broker) has more than \(groupsPerBrokerMax) groups")
+                result.omissions.append("\(broker) has more than \(groupsPerBrokerMax) groups")
             }
             var remaining = listed.prefix(groupsPerBrokerMax)
             var errors: Set<String> = []
@@ -116,7 +138,7 @@ struct GroupLags: Sendable {
                 for group in response.groups {
                     guard group.errorCode == .none else {
                         if errors.insert(group.errorCode.name).inserted {
-                            result.errors.append("\(broker): \(group.errorCode.name)")
+                            result.failures.append("\(broker): \(group.errorCode.name)")
                         }
                         continue
                     }
@@ -127,7 +149,7 @@ struct GroupLags: Sendable {
                 }
             }
         } catch {
-            result.errors.append("\(broker): \(error.probeReason)")
+            result.failures.append("\(broker): \(error.probeReason)")
         }
         return result
     }

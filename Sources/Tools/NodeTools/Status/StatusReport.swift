@@ -49,7 +49,11 @@ struct StatusReport: Sendable {
     init(snapshot: ClusterSnapshot, groups: GroupLags, drainedBrokers: Set<BrokerID>? = nil) {
         self.snapshot = snapshot
         self.groups = groups
-        observed = snapshot.observations
+        var observed = snapshot.observations
+        if !groups.failures.isEmpty {
+            observed.groupsFailure = groups.failures.joined(separator: "; ")
+        }
+        self.observed = observed
         health = HealthReport(observed)
         nodes = Self.nodes(snapshot, observed, drained: drainedBrokers)
         partitions = Self.partitions(snapshot, health)

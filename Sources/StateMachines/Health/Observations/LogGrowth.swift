@@ -1,0 +1,59 @@
+internal import Model
+
+/// The bytes that logs are expected to grow by during the period of the disk forecast, at their recent rates.
+///
+/// The free space of a disk falls steadily until the logs reach their retention limits, so the trend alone predicts a
+/// full disk for every new cluster. This type corrects the trend.
+package struct LogGrowth: Hashable, Sendable {
+    /// A disk is reported if it is expected to run out of bytes or inodes within this time.
+    static let period = Duration.hours(24)
+
+    /// The bytes that the logs receive.
+    private var appended = 0.0
+    /// The part of `appended` that remains after retention has deleted the old segments.
+    private var retained = 0.0
+
+    package init() {}
+
+    /// The limits on the size of one log.
+    package struct Limits {
+        let retention: (time: Duration?, bytes: Int64?)
+        let segment: (age: Duration, bytes: Int64)
+
+        /// - Parameter retention: The retention limits of the local log. Both are nil if retention deletes nothing.
+        package init(
+            retention: (time: Duration?, bytes: Int64?), segment: (age: Duration, bytes: Int64)
+        ) {
+            (self.retention, self.segment) = (retention, segment)
+        }
+    }
+
+    package mutating func addLog(size: Int64, bytesPerSecond rate: Double, limits: Limits) {
+        func bytes(in time: Duration) -> Double { rate * Double(time.components.seconds) }
+        // Retention deletes only whole segments, so a log exceeds each limit by up to one segment.
+        let segment = min(Double(limits.segment.bytes), bytes(in: limits.segment.age))
+        let sizeLimits = [
+            limits.retention.time.map(bytes(in:)), limits.retention.bytes.map { Double($0) },
+        ]
+        let sizeMax = sizeLimits.compactMap { $0 }.min()
+        let growthMax = sizeMax.map { max(0, $0 + segment - Double(size)) }
+        appended += bytes(in: Self.period)
+        retained += min(bytes(in: Self.period), growthMax ?? .infinity)
+    }
+
+    package mutating func add(_ other: LogGrowth) {
+        appended += other.appended
+        retained += other.retained
+    }
+
+    /// Returns `capacity` without its estimate if retention stops the growth before the disk is full. Growth that the
+    /// logs do not explain is assumed to continue.
+    package func applied(to capacity: Capacity) -> Capacity {
+        guard let timeLeft = capacity.timeLeft, timeLeft > .zero, retained < appended else {
+            return capacity
+        }
+        let trend = Double(capacity.free) * (Self.period / timeLeft)
+        guard retained + max(0, trend - appended) < Double(capacity.free) else { return capacity }
+        return Capacity(total: capacity.total, free: capacity.free)
+    }
+}

@@ -1,0 +1,188 @@
+package import Model
+
+/// Failures of one listener, API, partition or task that are frequent and lasting enough for a finding.
+package struct SustainedFailure: Hashable, Sendable {
+    package let scope: Failure.Scope
+    package let name: String
+    package let duration: Duration
+    /// The cause and the remedy of the latest failure.
+    package let cause: String
+    package var remedy: String?
+    /// True if the node has evidence that the failures stop all applications, and not only a misconfigured client.
+    package var isOutage = false
+}
+
+/// The state machine that decides which failures of a node are sustained, whatever their cause (decision 0518).
+///
+/// Failures with the same scope, name and origin form a *streak* as long as they recur and make up the share of the
+/// attempts that their origin requires. The tracker counts attempts only for the components that have a streak.
+package struct SustainedFailureTracker: Sendable {
+    /// The time and the number of failures from which a streak is sustained. A failover takes less time.
+    static let durationMin = Duration.seconds(10)
+    static let countMin = 3
+    /// The share of the attempts from which almost every attempt counts as failed.
+    static let totalShare = 0.9
+    /// The number of hosts from which a failure is no longer attributed to a single client.
+    static let hostsMin = 3
+    /// The time after its latest Produce or Fetch request for which a listener counts as serving clients.
+    static let servingTime = Duration.seconds(10)
+    /// The maximum number of streaks in each scope. Further failures are ignored until a streak has ended.
+    static let streaksMax = 100
+    /// The maximum number of characters of a cause. The limit is needed because a cause can quote a client.
+    static let causeLengthMax = 400
+
+    fileprivate struct Key: Hashable {
+        let name: String
+        let origin: Failure.Origin
+    }
+
+    fileprivate struct Streak {
+        var failure: Failure
+        var start: Instant
+        var latest: Instant
+        var count = 0
+        var hosts: Set<String> = []
+        var share: RecentShare
+        /// The failed requests that `recordRequests` has not received yet. They must not count as successes then.
+        var uncountedRequests = 0
+    }
+
+    private var streaks: [Failure.Scope: [Key: Streak]] = [:]
+    /// The latest time at which each listener has served a producer or a consumer.
+    private var servedAt: [String: Instant] = [:]
+
+    package init() {}
+
+    package mutating func record(_ failure: Failure, at now: Instant) {
+        let (scope, key) = (failure.scope, Key(name: failure.name, origin: failure.origin))
+        let known = streaks[scope]?[key]
+        if known == nil, streaks[scope, default: [:]].count >= Self.streaksMax {
+            streaks[scope] = streaks[scope]?.filter { $1.isCurrent(at: now) }
+            guard streaks[scope, default: [:]].count < Self.streaksMax else { return }
+        }
+        let current = known.flatMap {
+            $0.isCurrent(at: now) && $0.failure.logEnd == failure.logEnd ? $0 : nil
+        }
+        var streak =
+            current ?? Streak(failure: failure, start: now, latest: now, share: .init(at: now))
+        if !streak.hasRequiredShare { (streak.start, streak.count, streak.hosts) = (now, 0, []) }
+        streak.share.add(failures: 1, successes: 0, at: now)
+        if scope == .api { streak.uncountedRequests += 1 }
+        (streak.failure, streak.latest) = (failure, max(streak.latest, now))
+        streak.count += 1
+        if let host = failure.host, streak.hosts.count < Self.hostsMin { streak.hosts.insert(host) }
+        streaks[scope, default: [:]][key] = streak
+    }
+
+    /// Records connections that have completed their handshake and their login, and have sent a request.
+    package mutating func recordConnections(_ count: Int, to listener: String, at now: Instant) {
+        addAttempts(count, .listener, listener, at: now)
+    }
+
+    /// Records the completed requests of clients, whether or not these requests have failed.
+    package mutating func recordRequests(_ count: Int, of api: String, at now: Instant) {
+        addAttempts(count, .api, api, at: now)
+    }
+
+    /// Records that a listener has served a producer or a consumer.
+    package mutating func recordService(by listener: String, at now: Instant) {
+        servedAt[listener] = now
+    }
+
+    /// Discards the failures of the dynamic configs. The node logs the remaining failures when it applies the configs.
+    package mutating func configsChanged() { streaks[.configuration] = nil }
+
+    private mutating func addAttempts(
+        _ count: Int, _ scope: Failure.Scope, _ name: String, at now: Instant
+    ) {
+        guard streaks[scope] != nil else { return }
+        for origin in [Failure.Origin.node, .unknown, .client] {
+            let key = Key(name: name, origin: origin)
+            guard var streak = streaks[scope]?[key] else { continue }
+            let failed = min(count, streak.uncountedRequests)
+            streak.uncountedRequests -= failed
+            streak.share.add(failures: 0, successes: count - failed, at: now)
+            streaks[scope]?[key] = streak
+        }
+    }
+
+    /// Returns the sustained failures that are still in progress, sorted by scope and name.
+    package func sustainedFailures(at now: Instant) -> [SustainedFailure] {
+        streaks.values.flatMap(\.values).sorted { $0.sortKey < $1.sortKey }.compactMap { streak in
+            let failure = streak.failure
+            let isServing =
+                failure.listener.flatMap { servedAt[$0] }.map { now - $0 <= Self.servingTime }
+                ?? false
+            let isWidespread = streak.hosts.count >= Self.hostsMin
+            guard streak.isCurrent(at: now), streak.isSustained,
+                failure.origin != .client || !isServing || isWidespread
+            else { return nil }
+            let isNodesFault = failure.origin == .node || failure.origin == .unknown && isWidespread
+            return SustainedFailure(
+                scope: failure.scope, name: failure.name, duration: streak.latest - streak.start,
+                cause: Self.printable(failure.cause), remedy: failure.remedy,
+                isOutage: [.listener, .api].contains(failure.scope) && failure.affectsApplications
+                    && isNodesFault && !isServing && streak.share.value >= Self.totalShare)
+        }
+    }
+
+    private static func printable(_ cause: String) -> String {
+        let scalars = cause.unicodeScalars.prefix(causeLengthMax)
+        return String(
+            scalars.map { $0.properties.generalCategory == .control ? " " : Character($0) })
+    }
+}
+
+extension SustainedFailureTracker.Streak {
+    fileprivate var sortKey: (String, String, String) {
+        (failure.scope.rawValue, failure.name, failure.origin.rawValue)
+    }
+
+    /// Returns true if the latest failure is recent enough for the streak to continue.
+    fileprivate func isCurrent(at now: Instant) -> Bool {
+        switch failure.scope {
+        // librdkafka waits for up to 15 s before it connects again.
+        case .listener, .api, .partition: now - latest <= .seconds(15)
+        case .task: now - latest <= .seconds(30)
+        case .configuration: true
+        }
+    }
+
+    fileprivate var hasRequiredShare: Bool {
+        switch failure.origin {
+        case .node: true
+        case .unknown: share.value >= 0.25
+        case .client: share.value >= SustainedFailureTracker.totalShare
+        }
+    }
+
+    /// True if the failures have lasted long enough. An error of a task or of the configs counts at once.
+    fileprivate var isSustained: Bool {
+        if failure.origin == .node, failure.scope != .listener { return true }
+        return hasRequiredShare && count >= SustainedFailureTracker.countMin
+            && latest - start >= SustainedFailureTracker.durationMin
+    }
+}
+
+/// The share of failures among the recent attempts. The weight of a count decays with its age.
+private struct RecentShare {
+    /// The time constant of the decay, in milliseconds.
+    private static let decayMilliseconds = 5_000.0
+
+    private var (failures, successes) = (0.0, 0.0)
+    private var updatedAt: Instant
+
+    init(at now: Instant) { updatedAt = now }
+
+    /// The share from 0 to 1. It is 1 as long as no attempt has succeeded.
+    var value: Double { successes > 0 ? failures / (failures + successes) : 1 }
+
+    mutating func add(failures newFailures: Int, successes newSuccesses: Int, at now: Instant) {
+        // The event loops read the clock independently, so `now` can precede the previous update.
+        let elapsed = Double(max(now - updatedAt, .zero).inNanoseconds) / 1_000_000
+        let weight = Self.decayMilliseconds / (Self.decayMilliseconds + elapsed)
+        failures = failures * weight + Double(newFailures)
+        successes = successes * weight + Double(newSuccesses)
+        updatedAt = max(updatedAt, now)
+    }
+}
