@@ -74,7 +74,7 @@ BIOME := $(BUILD)/biome/bin/biome
 	unit seeds integration ci-deps test-packages ci-packages all-packages core-python deps-notice \
 	simulate simulate-soak simulate-mutants fuzz lint api format bench failover-bench counts cluster \
 	debezium-bench librdkafka-suite interop upgrade-drill install install-files dist dist-test docker-image docker-test clean help \
-	coverage seaweedfs opensearch mysql helm console-screenshots docs release-check kubernetes kubernetes-test capture-histories
+	coverage seaweedfs opensearch mysql helm console-screenshots docs release-check kubernetes kubernetes-test capture-histories game-day
 
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## /{ printf "make %-16s %s\n", $$1, $$2 }' Makefile
@@ -253,6 +253,10 @@ capture-histories: $(if $(BINARY),,executables) python ## capture 300 generated 
 	printf '%s\n' $(or $(DATABASES),PostgreSQL MySQL MariaDB) | \
 	  MARTLET_HISTORIES=$(or $(SEEDS),1-300) MARTLET_HISTORY_RESULTS=$(or $(RESULTS),/dev/null) xargs -P 3 -I DATABASE \
 	  $(PYTEST) --binary $(or $(BINARY),$(TESTED)) --time-limit=14400 Tests/Integration/Connectors/test_capture_histories.py::WithDATABASE
+
+game-day: executables python ## break 100 clusters, and compare the verdict of `martlet status` with their clients, as root; SEEDS=a-b JOBS=n
+	cd Tests/Integration && MARTLET_BINARY=$(abspath $(TESTED)) $(abspath $(PYTHON)) -m support.game_day \
+	  $(if $(SEEDS),--seeds $(SEEDS)) $(if $(JOBS),--jobs $(JOBS))
 
 quick-test: core-python ## run the commands of the README and of the quickstart on the quick profile
 	@$(RUN_TESTS) --stage quick

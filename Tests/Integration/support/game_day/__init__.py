@@ -1,0 +1,1 @@
+"""The game day: seeded faults in real clusters, with ordinary clients as the oracle for `martlet status`."""

@@ -1,0 +1,92 @@
+"""Plays rounds of the game day, each in its own process, and exits with 1 if a verdict is wrong."""
+
+import argparse
+import collections
+import concurrent.futures
+import dataclasses
+import json
+import os
+import queue
+import subprocess
+import sys
+
+from support import ROOT
+from support.cluster import PORT_BASE
+from support.game_day.rounds import Plan, play
+
+PORTS_PER_ROUND = 250
+ROUND_TIMEOUT = 600
+
+
+def play_in_process(plan, port_base):
+    """Returns the result of a round. Raises AssertionError if the round could not be played."""
+    done = subprocess.run(
+        [sys.executable, "-m", "support.game_day", "--plan", json.dumps(dataclasses.asdict(plan))],
+        cwd=os.path.join(ROOT, "Tests/Integration"),
+        env={**os.environ, "MARTLET_TEST_PORT_BASE": str(port_base)},
+        capture_output=True,
+        text=True,
+        timeout=ROUND_TIMEOUT,
+    )
+    assert done.returncode == 0, f"{plan} could not be played:\n{done.stderr[-3_000:]}"
+    return json.loads(done.stdout)
+
+
+def describe(result):
+    conditions = [name for name in ("shares_listener", "is_distant", "is_starved", "has_noise") if result[name]]
+    checks = sorted({finding["check"] for finding in result["findings"]})
+    line = (
+        f"seed {result['seed']}: {result['fault']} {result['detail']} "
+        f"[{', '.join([str(result['nodes']), result['security'], *conditions])}]: "
+        f"clients {result['clients']}, {result['verdict']} {checks}"
+    )
+    if not result["objection"]:
+        return line
+    findings = "".join(f"\n    {each['severity']}: {each['what']} ({each['evidence']})" for each in result["findings"])
+    return f"{line}\n  WRONG: {result['objection']}; {result['failing']}; {result['last_error']}{findings}"
+
+
+def play_seeds(seeds, jobs):
+    """Prints the result of each round and a summary. Returns true if every round has ended with a right verdict."""
+    port_bases = queue.SimpleQueue()
+    for job in range(jobs):
+        port_bases.put(PORT_BASE - job * PORTS_PER_ROUND)
+
+    def play_seed(seed):
+        port_base = port_bases.get()
+        try:
+            result = play_in_process(Plan.of(seed), port_base)
+        except (AssertionError, subprocess.TimeoutExpired) as error:
+            print(f"seed {seed}: {error}", flush=True)
+            return "not played"
+        finally:
+            port_bases.put(port_base)
+        print(describe(result), flush=True)
+        return "wrong" if result["objection"] else f"clients {result['clients']}"
+
+    with concurrent.futures.ThreadPoolExecutor(jobs) as pool:
+        outcomes = collections.Counter(pool.map(play_seed, seeds))
+    print(f"{len(seeds)} rounds: " + ", ".join(f"{count} {name}" for name, count in sorted(outcomes.items())))
+    return not outcomes["wrong"] and not outcomes["not played"]
+
+
+def seeds_in(text):
+    ranges = [[int(end) for end in part.split("-")] for part in text.split(",")]
+    return [seed for ends in ranges for seed in range(ends[0], ends[-1] + 1)]
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--seeds", type=seeds_in, default="1-100", help="seeds and ranges, such as 1-20,31")
+    parser.add_argument("--jobs", type=int, default=3 * os.cpu_count(), help="the number of concurrent rounds")
+    parser.add_argument("--plan", type=json.loads, help="play this round in this process, and print its result as JSON")
+    options = parser.parse_args()
+    if options.plan is None:
+        sys.exit(0 if play_seeds(options.seeds, options.jobs) else 1)
+    print(json.dumps(play(Plan(**options.plan), PORT_BASE)), flush=True)
+    # The clients of a broken cluster can block the shutdown of the interpreter.
+    os._exit(0)
+
+
+if __name__ == "__main__":
+    main()
