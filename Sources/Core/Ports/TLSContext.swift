@@ -51,7 +51,7 @@ public protocol TLSContext: AnyObject, Sendable {
     /// Makes the context reload its key store and trust store within seconds after their files have changed. Call this
     /// method at most once.
     ///
-    /// - Parameter report: Called on any thread after a reload, and once for each new reason to reject the files.
+    /// - Parameter report: Called on any thread after a reload, and about every 20 s while the files are invalid.
     func watchStores(report: @escaping @Sendable (TLSReloadResult) -> Void)
 }
 

@@ -12,23 +12,8 @@ final class OpenSSLContext: TLSContext {
     /// The number of threads that reload key stores and trust stores.
     private static let threadsMax = 1
 
-    private struct Watch {
-        let report: @Sendable (TLSReloadResult) -> Void
-        /// The result of reading the files at the last check: a hash of their contents, or the failure.
-        var seen: Result<Int, TLSError>
-        /// False if `seen` has changed at the last check, so that the files may still be half written.
-        var isHandled = true
-
-        /// Records the result of a check, and returns true if the files must be loaded now.
-        mutating func observe(_ contents: Result<Int, TLSError>) -> Bool {
-            let isStable = contents == seen
-            defer { (seen, isHandled) = (contents, isStable) }
-            return isStable && !isHandled
-        }
-    }
-
     private let current: Mutex<TLSConfigSnapshot>
-    private let watch = Mutex<Watch?>(nil)
+    private let watch = Mutex<TLSStoreWatch?>(nil)
     private let pool = WorkerPool(name: "tls-stores", threadsMax: OpenSSLContext.threadsMax)
 
     init(_ settings: TLSSettings) throws(TLSError) {
@@ -54,7 +39,11 @@ final class OpenSSLContext: TLSContext {
         _ settings: TLSSettings, validateOnly: Bool,
         done: @escaping @Sendable (TLSReloadResult) -> Void
     ) {
-        pool.run { [self] in done(load(settings, validateOnly: validateOnly)) }
+        pool.run { [self] in
+            let result = load(settings, validateOnly: validateOnly)
+            if !validateOnly { watch.withLock { $0?.loadAttempted(settings, result) } }
+            done(result)
+        }
     }
 
     private func load(_ settings: TLSSettings, validateOnly: Bool) -> TLSReloadResult {
@@ -74,26 +63,31 @@ final class OpenSSLContext: TLSContext {
     // MARK: Renewed files
 
     func watchStores(report: @escaping @Sendable (TLSReloadResult) -> Void) {
-        watch.withLock { $0 = Watch(report: report, seen: .success(loaded.content)) }
+        watch.withLock { $0 = TLSStoreWatch(loaded.settings, content: loaded.content, report: report) }
         do { try TLSStoreWatcher.shared.add(self) } catch {
             report(.rejected(TLSError("Renewed certificates cannot be detected: \(error.reason)")))
         }
     }
 
-    /// Loads the files if they have changed, and have then stayed the same for two checks. The delay skips a file that
-    /// is half written, and a new key whose certificate has not been written yet. Blocks on disk I/O.
+    /// Reads the files, and loads them if they were renewed. Blocks on disk I/O.
     func loadRenewedStores() {
-        let settings = loaded.settings
+        guard let (settings, report) = watch.withLock({ $0.map { ($0.settings, $0.report) } })
+        else { return }
         let contents = Result { () throws(TLSError) in
             try KeyStoreSource.hash(
                 of: KeyStoreSource.read(settings.keyStore), KeyStoreSource.read(settings.trustStore))
         }
-        guard let report = watch.withLock({ $0?.observe(contents) == true ? $0?.report : nil })
-        else { return }
-        // The pool orders this reload with the reloads that change the settings.
-        pool.run { [self] in
-            let result = load(loaded.settings, validateOnly: false)
-            if result != .unchanged { report(result) }
+        switch watch.withLock({ $0?.filesRead(contents) }) {
+        case nil: break
+        case .repeatRejection(let error): report(.rejected(error))
+        case .load:
+            // The pool orders this reload with the reloads that change the settings.
+            pool.run { [self] in
+                let wanted = watch.withLock { $0?.settings } ?? settings
+                let result = load(wanted, validateOnly: false)
+                watch.withLock { $0?.loadAttempted(wanted, result) }
+                if result != .unchanged { report(result) }
+            }
         }
     }
 }

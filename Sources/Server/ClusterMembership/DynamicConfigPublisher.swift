@@ -77,6 +77,7 @@ package final class DynamicConfigPublisher {
             }
             return
         }
+        node.health.withSustainedFailures { $0.configsChanged() }
         apply(configs)
         scheduleSecretFileCheck()
     }

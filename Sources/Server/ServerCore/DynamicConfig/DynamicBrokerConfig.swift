@@ -20,8 +20,6 @@ public final class DynamicBrokerConfig: Sendable {
         var listeners: ListenerSettings
         /// The current values of the settings in `server.properties` whose secret files have changed.
         var renewedSecrets: [String: String] = [:]
-        /// The reason why the last check has rejected the secret files, which is logged only once.
-        var secretFileProblem: String?
     }
 
     /// The configuration from `server.properties`.
@@ -167,21 +165,17 @@ public final class DynamicBrokerConfig: Sendable {
     public func checkSecretFiles(done: @escaping @Sendable (_ areRenewed: Bool) -> Void) {
         applier.perform { [self] in
             let before = state.withLock { $0.renewedSecrets }
-            var (renewed, problem) = (before, String?.none)
-            do { renewed = try readRenewedSecrets(replacing: before) } catch {
-                problem = "\(error)"
+            do throws(StartError) {
+                let renewed = try readRenewedSecrets(replacing: before)
+                state.withLock { $0.renewedSecrets = renewed }
+                if renewed != before { log.info("secretFilesReloaded", [:]) }
+                done(renewed != before)
+            } catch {
+                log.write(
+                    .error, "secretFileReloadFailed", peer: error.description,
+                    ["cause": error.description, "effect": "The node keeps its previous secrets."])
+                done(false)
             }
-            let isNewProblem = state.withLock { state in
-                defer { (state.renewedSecrets, state.secretFileProblem) = (renewed, problem) }
-                return problem != state.secretFileProblem
-            }
-            if let problem, isNewProblem {
-                log.error(
-                    "secretFileReloadFailed",
-                    ["cause": problem, "effect": "The node keeps its previous secrets."])
-            }
-            if renewed != before { log.info("secretFilesReloaded", [:]) }
-            done(renewed != before)
         }
     }
 

@@ -20,6 +20,7 @@ package enum FailureEvents {
         requestRejected tlsHandshakeFailed
         """,
         .task: """
+        certificateReloadFailed secretFileReloadFailed \
         childProcessFailed conflictingLeaders deadLettersDropped duplicateControllerID foreignRemoteSegment \
         futureLogRenameFailed groupLoadFailed journalOpenFailed jwksReloadFailed logCompactionFailed \
         logEndsBeforeRemoteSegments logOpenFailed lostRecordsReportFailed metadataOlderThanLog \
@@ -30,7 +31,7 @@ package enum FailureEvents {
         tokenAuthenticationFailed transactionLoadFailed truncationRejected
         """,
         .configuration:
-            "certificateReloadFailed configVariableUnresolved listenerConfigsIgnored listenerFailed",
+            "configVariableUnresolved listenerConfigsIgnored listenerFailed",
         .check(.advertisedListener): "brokerUnreachable",
         .check(.brokerDown): "consumerLagLookupFailed",
         .check(.brokerNotReady): "eventLoopBlocked flushStalled",
