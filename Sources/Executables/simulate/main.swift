@@ -84,6 +84,10 @@ else {
     HostProcess.writeError(SimulatorOptions.usage + flags.joined() + "\n")
     HostProcess.exit(1)
 }
+if options.showsExclusions {
+    writeOutput(SwarmExclusion.listing.map { $0 + "\n" }.joined())
+    HostProcess.exit(0)
+}
 HostProcess.reserveHeap()
 var failed: [UInt64] = []
 var runCount = 0

@@ -4,7 +4,9 @@ internal import Model
 struct CommittedLog {
     private var fingerprints: [BatchFingerprint] = []
     /// The individual records of a compacted log, whose batches the cleaner may rewrite. Nil for other logs.
-    private var records: CommittedRecords?
+    private(set) var records: CommittedRecords?
+    /// Returns the records of the source's log, if this log is a mirror of a compacted log.
+    var sourceRecords: () -> CommittedRecords? = { nil }
 
     /// The highest log start offset of any replica. Data below it is neither required nor compared.
     var start = Offset.zero
@@ -85,7 +87,7 @@ struct CommittedLog {
         let (from, to) = (max(range.lowerBound, start), min(range.upperBound, end))
         guard from < to else { return nil }
         let wanted = from..<to
-        if let records { return records.difference(from: log, in: wanted) }
+        if let records { return (sourceRecords() ?? records).difference(from: log, in: wanted) }
         let found = log.fingerprints(in: wanted)
         // Batches below the log's own start offset were replaced by a snapshot.
         var index = fingerprints.firstIndex(endingAfter: max(wanted.lowerBound, log.start))

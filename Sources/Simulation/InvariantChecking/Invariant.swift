@@ -89,6 +89,9 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// The evidence with which a replica removes or rewrites records agrees with the committed metadata and the
     /// committed records (decision 0507).
     case removalsHaveEvidence
+    /// A mirror whose source keeps its records never fails. After a failover at a cut that has all records, a
+    /// `read_committed` consumer receives the same records from both clusters.
+    case mirrorsMatchTheirSources
 
     /// A corrupt batch is repaired from other replicas within a bounded time.
     case damageIsRepaired

@@ -43,6 +43,8 @@ public final class InvariantChecker {
     private var shareObserver: ShareTrafficObserver?
     /// Called when an invariant is violated.
     public var onViolation: () -> Void = {}
+    /// Called when a node has lost power.
+    package var onPowerLoss: () -> Void = {}
     /// The invariants of tiered storage, or nil if the cluster has no tiered storage.
     package var tiering: TieredStorageInvariants?
     /// Called when a topic deletion is committed, before most brokers have applied it. This is a good time to produce
@@ -153,6 +155,7 @@ public final class InvariantChecker {
 
     /// Checks the disk of a node whose process has just ended.
     package func processEnded(on node: BrokerID, _ disk: SimulatedDisk, hasLostPower: Bool) {
+        if hasLostPower { onPowerLoss() }
         HandOverInvariants(disks: disks, violationLog: violationLog)
             .check(disk, of: node, hasLostPower: hasLostPower)
     }

@@ -13,6 +13,8 @@ final class PartitionInvariants {
     var retentionBytes: [Identifier: Int] = [:]
     /// The highest offset below which a client requested record deletion, by partition.
     var deletions: [TopicPartition: Offset] = [:]
+    /// For each mirrored topic, a function that returns the records of a compacted partition in the source cluster.
+    var sourceRecords: [Identifier: (TopicPartition) -> CommittedRecords?] = [:]
     /// Called when a node truncates a log. This is a good time to inject a power loss.
     var onTruncation: (BrokerID) -> Void = { _ in }
 
@@ -70,6 +72,9 @@ final class PartitionInvariants {
         if let track = partitionStates[key] { return track }
         let track = PartitionCheckState(name)
         track.exempted = exempted
+        if let source = sourceRecords[name.topic] {
+            track.committed.sourceRecords = { source(name) }
+        }
         partitionStates[key] = track
         return track
     }

@@ -12,6 +12,9 @@ public final class TransactionHistory {
     private struct Entry {
         var outcome = Outcome.open
         let values: [String]
+        let transactionalID: String
+        /// True if a power loss may have removed records before the transaction's markers synced them.
+        var mayBeIncomplete = false
     }
 
     private let report: (Invariant, String) -> Void
@@ -19,6 +22,8 @@ public final class TransactionHistory {
     private var seen: [String: Int] = [:]
     /// Records that are known to be committed and have not been read yet.
     private var missing: Set<String> = []
+    /// For each transactional ID, the transactions whose markers may not have been written yet, oldest first.
+    private var unfinished: [String: [String]] = [:]
     public private(set) var commitCount = 0
     public private(set) var abortCount = 0
     /// The number of transactions whose outcome the producer never learned.
@@ -26,9 +31,19 @@ public final class TransactionHistory {
 
     public init(report: @escaping (Invariant, String) -> Void) { self.report = report }
 
-    public func began(_ name: String, _ values: [String]) {
+    public func began(_ name: String, _ values: [String], by transactionalID: String = "") {
         precondition(entries[name] == nil, "a transaction must begin only once")
-        entries[name] = Entry(values: values)
+        entries[name] = Entry(values: values, transactionalID: transactionalID)
+        unfinished[transactionalID, default: []].append(name)
+    }
+
+    /// Records a power loss of a broker with `flush.before.ack=false`. As in Kafka, the unfinished transactions can
+    /// then commit without some of their records. The markers have synced all other transactions (decision 0494).
+    public func unsyncedRecordsMayBeLost() {
+        for name in unfinished.values.joined() {
+            entries[name]?.mayBeIncomplete = true
+            missing.subtract(entries[name]?.values ?? [])
+        }
     }
 
     public func commitRequested(_ name: String) { entries[name]?.outcome = .commitRequested }
@@ -40,7 +55,12 @@ public final class TransactionHistory {
             return
         }
         commitCount += 1
-        missing.formUnion((entries[name]?.values ?? []).filter { seen[$0] == nil })
+        guard let entry = entries[name] else { return }
+        // A coordinator accepts a commit only after the markers of the ID's earlier transactions are written.
+        if let index = unfinished[entry.transactionalID]?.firstIndex(of: name) {
+            unfinished[entry.transactionalID]?.removeFirst(index)
+        }
+        if !entry.mayBeIncomplete { missing.formUnion(entry.values.filter { seen[$0] == nil }) }
     }
 
     /// Records that the producer abandoned the transaction. It counts as aborted unless a commit was requested.
@@ -69,6 +89,9 @@ public final class TransactionHistory {
             let counts = entry.values.map { seen[$0] ?? 0 }
             let isAtomic: Bool
             switch entry.outcome {
+            case .committed where entry.mayBeIncomplete,
+                .commitRequested where entry.mayBeIncomplete:
+                isAtomic = counts.allSatisfy { $0 <= 1 }
             case .committed: isAtomic = counts.allSatisfy { $0 == 1 }
             case .aborted, .open: isAtomic = counts.allSatisfy { $0 == 0 }
             case .commitRequested: isAtomic = Set(counts).count == 1 && (counts.first ?? 0) <= 1

@@ -13,7 +13,7 @@ public final class SimulatedAdmin: @unchecked Sendable {
     private static let serverTimeout: Int32 = 5_000
 
     private let host: SimulatedClientHost
-    private let timeline: Timeline
+    let timeline: Timeline
     private var admin: LoopAdmin?
     /// The number of operations that have not completed.
     private(set) var pendingCount = 0

@@ -16,7 +16,7 @@ public final class SimulatedConsumer: @unchecked Sendable {
     /// The records read so far, by partition.
     public private(set) var records: [TopicPartition: [(offset: Offset, text: String)]] = [:]
     /// The offset of the latest value of each key, by partition. A tombstone removes its key.
-    private(set) var latestOffsets: [TopicPartition: [SharedBytes: Offset]] = [:]
+    private var latestOffsets: [TopicPartition: [SharedBytes: Offset]] = [:]
     /// If true, the consumer maintains `latestOffsets`.
     var tracksKeys = false
     /// A callback that is invoked for each record that the consumer receives.
@@ -71,6 +71,13 @@ public final class SimulatedConsumer: @unchecked Sendable {
             timeline.add("consumer: \(error)")
             if case .corruptBatch = error { onCorruptBatch("\(error)") }
         }
+    }
+
+    /// Returns the records that determine the consumer's state: all records, or the latest value of each key if the
+    /// consumer tracks keys.
+    func currentRecords(of partition: TopicPartition) -> [(offset: Offset, text: String)] {
+        let latest = Set(latestOffsets[partition, default: [:]].values)
+        return records[partition, default: []].filter { !tracksKeys || latest.contains($0.offset) }
     }
 
     /// Returns whether the consumer has read past every acknowledged record in `history` that must not be lost.

@@ -101,7 +101,7 @@ public final class SimulatedTransactionalProducer: @unchecked Sendable {
             isCommit: isFinishing || Int.random(in: 0...2, using: &random) > 0,
             partitions: isFinishing || some.isEmpty ? all : some)
         transaction = next
-        history.began(next.name, next.partitions.map(next.text))
+        history.began(next.name, next.partitions.map(next.text), by: id.text)
         do {
             try client?.beginTransaction()
             for partition in next.partitions {

@@ -11,7 +11,7 @@ public final class Workload {
     let paddingBytes: Int
     private let cluster: SimulatedCluster
     public let admin: SimulatedAdmin
-    private let settings: [(name: String, value: String)]
+    let settings: [(name: String, value: String)]
     private var producers: [SimulatedProducer] = []
     private var reader: SimulatedConsumer?
     /// The extra consumer that rereads the topic from the start.
@@ -59,7 +59,11 @@ public final class Workload {
     public func createTopic(
         through node: BrokerID? = nil, within limit: Duration = .seconds(10)
     ) -> Bool {
-        admin.createTopic(topic, partitionCount: partitionCount, settings: settings, through: node)
+        admin.createTopic(
+            topic, partitionCount: partitionCount,
+            replicationFactor: Int16(min(3, cluster.nodes.count(where: \.role.isBroker))),
+            settings: settings,
+            through: node)
         return cluster.time.advance(atMost: limit) { admin.topics.contains(topic) }
     }
 

@@ -14,6 +14,10 @@ enum Fault: String, CaseIterable, Sendable {
     case isrExpansionFailure
     /// Leadership moves without a failure, while the metadata of another broker is delayed.
     case leaderMove
+    /// The metadata of a follower is delayed while the follower joins the ISR.
+    case laggingMetadata
+    /// A stale replica is elected while all other brokers are down. The former leader may have lost its disk.
+    case uncleanElection
 
     // Networks.
     case linkCut, isolation, networkPartition, slowLinks, halfOpenConnections, delayedConnection
@@ -42,8 +46,6 @@ enum Fault: String, CaseIterable, Sendable {
 
     // Tiered storage and backup.
     case storeErrors, storeOutage, damagedObjects, lostDerivedFiles
-    /// A stale replica of a tiered topic is elected. A run without tiering uses a compacted topic instead.
-    case uncleanElection
     case backupCrash
     /// A new, empty cluster attaches the topics of a copy of the bucket.
     case bucketAttachment
@@ -83,7 +85,8 @@ enum Fault: String, CaseIterable, Sendable {
             .batchHeaderDamage, .transactionIndexDamage, .manifestDamage, .journalDamage,
             .logEndLoss, .rollingOutage, .lastingOutage, .bucketAttachment:
             .random
-        case .powerLossAfterTruncation, .isrExpansionFailure, .checkpointFailure: .triggered
+        case .powerLossAfterTruncation, .isrExpansionFailure, .laggingMetadata, .checkpointFailure:
+            .triggered
         case .slowBroker, .uncleanElection, .restoredBroker, .restoredController, .duplicateBroker,
             .quorumRecovery, .remoteIndexLoss:
             .episode
@@ -96,39 +99,10 @@ enum Fault: String, CaseIterable, Sendable {
         let table: [Fault: [Feature]] = [
             .storeErrors: [.tiering, .backup], .storeOutage: [.tiering],
             .damagedObjects: [.tiering], .lostDerivedFiles: [.tiering],
-            .uncleanElection: [.tiering, .compaction],
             .backupCrash: [.backup], .clusterRestore: [.backup],
             .transactionIndexDamage: [.transactions], .journalDamage: [.journal],
             .bucketAttachment: [.tiering], .remoteIndexLoss: [.tiering],
         ]
         return table[self] ?? []
-    }
-
-    /// The faults that destroy records of a replica. These faults need a second copy of every acknowledged record.
-    private static let replicaLosses: Set<Fault> = [
-        .diskReplacement, .restoredBroker, .uncleanElection, .logEndLoss,
-    ]
-
-    /// Returns true if Martlet's guarantees do not cover this fault in a cluster that uses `feature`.
-    func conflicts(with feature: Feature) -> Bool {
-        feature == .minISROne && Self.replicaLosses.contains(self)
-            || feature == .voterChanges && self == .restoredController
-    }
-
-    /// Returns true if Martlet's guarantees, or the simulator's checks, do not cover both faults in one run.
-    func conflicts(with other: Fault) -> Bool { excludes(other) || other.excludes(self) }
-
-    private func excludes(_ other: Fault) -> Bool {
-        let losses = Self.replicaLosses.union([
-            .segmentDamage, .batchHeaderDamage, .manifestDamage, .journalDamage,
-        ])
-        // Episodes cut the power, and a disk that ignores fsync would then lose acknowledged records.
-        let isScripted = other.timing == .episode || other.timing == .last
-        return losses.contains(self) && losses.contains(other)
-            || self == .ignoredSync && (isScripted || Self.replicaLosses.contains(other))
-            || [.restoredController, .outdatedQuorumRecovery].contains(self)
-                && other == .diskReplacement
-            || self == .remoteIndexLoss && other == .uncleanElection
-            || timing == .last && other.timing == .last
     }
 }

@@ -15,8 +15,14 @@ extension FaultInjector {
     func requestSent(_ bytes: SharedBytes, by connection: SimulatedConnection) {
         guard connection.port == NodeLayout.controllerPort, !isOver,
             cluster.time.now >= nextISRFaultTime,
-            let (leader, joiner) = expansion(in: bytes), cluster.randomInt(0...1) == 0
+            let (leader, joiner) = expansion(in: bytes)
         else { return }
+        if faults.contains(.laggingMetadata), cluster.isChosen(oneIn: 2) {
+            return delayMetadata(of: joiner)
+        }
+        guard faults.contains(.isrExpansionFailure), cluster.randomInt(0...1) == 0 else {
+            return
+        }
         faultCount += 1
         injectedFaults.insert(.isrExpansionFailure)
         nextISRFaultTime = cluster.time.now + Self.isrFaultInterval
@@ -25,6 +31,16 @@ extension FaultInjector {
         } else {
             dropResponse(to: leader, on: connection, about: joiner)
         }
+    }
+
+    /// Delays the metadata of the joining follower, which is then in the ISR although its own metadata excludes it.
+    private func delayMetadata(of joiner: SimulatedNode) {
+        let delay = Duration.milliseconds(cluster.randomInt(500...2_000))
+        cluster.timeline.add(
+            "node \(joiner.id.rawValue) joins an ISR; metadata delayed by \(delay)")
+        injectedFaults.insert(.laggingMetadata)
+        nextISRFaultTime = cluster.time.now + Self.isrFaultInterval
+        cluster.delayMetadata(to: joiner, by: delay)
     }
 
     /// Delays an AlterPartition request and crashes the joining follower, so its broker epoch is stale when the request

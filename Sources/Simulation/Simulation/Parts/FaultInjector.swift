@@ -42,7 +42,7 @@ final class FaultInjector {
     var allPartitions: [TopicPartition] = []
 
     /// The optional faults that are enabled in this run.
-    private let faults: Set<Fault>
+    let faults: Set<Fault>
     /// The faults that have taken effect in a swarm run.
     var injectedFaults: Set<Fault> = []
     /// The fault in which checkpoint writes fail or hang, or nil if this simulation does not inject it.
@@ -72,7 +72,7 @@ final class FaultInjector {
         if faults.contains(.powerLossAfterTruncation) {
             cluster.checker.onLogTruncation { [weak self] in self?.logTruncated(on: $0) }
         }
-        if faults.contains(.isrExpansionFailure) {
+        if faults.contains(.isrExpansionFailure) || faults.contains(.laggingMetadata) {
             cluster.network.onRequestSent = { [weak self] in self?.requestSent($0, by: $1) }
         }
         cluster.checker.onVoteGranted { [weak self] in self?.voteGranted(by: $0) }

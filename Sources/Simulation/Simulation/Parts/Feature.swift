@@ -8,6 +8,12 @@ enum Feature: String, CaseIterable, Sendable {
     case transactions
     case tiering
     case backup
+    /// Another cluster mirrors topics of this cluster.
+    case mirrorSource
+    /// This cluster mirrors topics of another cluster.
+    case mirrorDestination
+    /// A topic has `flush.before.ack=false`. If the run has transactions, their topic has that setting too.
+    case unsyncedTopics
     /// A topic is deleted and undeleted.
     case undelete
     /// Partitions move between brokers.

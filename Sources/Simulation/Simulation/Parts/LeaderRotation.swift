@@ -60,15 +60,10 @@ struct LeaderRotation {
             ) { reader.hasReachedCommittedEnd(cluster.checker) }
             guard hasReachedEnd else { return false }
             for partition in workload.partitions {
-                let records = reader.records[partition] ?? []
-                let latest = Set(reader.latestOffsets[partition, default: [:]].values)
                 views[partition, default: []].append(
                     View(
                         leader: cluster.checker.leadership(of: partition)?.node ?? .none,
-                        records: records.filter {
-                            !workload.isCompacted || latest.contains($0.offset)
-                        }
-                    ))
+                        records: reader.currentRecords(of: partition)))
             }
         }
         return true

@@ -5,6 +5,7 @@ internal import SimulatedIO
 /// for each way of removing records.
 final class RecordWorkloads: SwarmPart {
     private static let retentionBytes = 2_048
+    static let withoutSyncs = ("flush.before.ack", "false")
 
     /// The topic that retains all records.
     let messages: Workload
@@ -16,6 +17,8 @@ final class RecordWorkloads: SwarmPart {
     private let metrics: Workload?
     /// A topic that receives DeleteRecords requests.
     private let inbox: Workload?
+    /// A topic with `flush.before.ack=false`.
+    private let clicks: Workload?
 
     private let cluster: SimulatedCluster
     private let selection: SwarmSelection
@@ -37,7 +40,8 @@ final class RecordWorkloads: SwarmPart {
         ) -> Workload? {
             guard selection.has(feature) else { return nil }
             return Workload(
-                on: cluster, topic: name, partitionCount: 1, settings: settings, keyCount: keyCount,
+                on: cluster, topic: name, partitionCount: 1, settings: settings,
+                isVolatile: feature == .unsyncedTopics, keyCount: keyCount,
                 allowsRetention: allowsRetention, paddingBytes: padding)
         }
         messages = Workload(
@@ -52,6 +56,7 @@ final class RecordWorkloads: SwarmPart {
         let limit = ("retention.bytes", "\(Self.retentionBytes)")
         metrics = topic("metrics", for: .retention, segments + [limit], allowsRetention: true)
         inbox = topic("inbox", for: .deleteRecords, segments, allowsRetention: true)
+        clicks = topic("clicks", for: .unsyncedTopics, segments + [Self.withoutSyncs])
         cluster.checker.setRetentionBytes(Self.retentionBytes, of: "metrics")
     }
 
@@ -65,7 +70,7 @@ final class RecordWorkloads: SwarmPart {
     }
 
     var workloads: [Workload] {
-        [messages] + [balances, profiles, metrics, inbox].compactMap { $0 }
+        [messages] + [balances, profiles, metrics, inbox, clicks].compactMap { $0 }
     }
 
     /// The topics whose records have numbered values, which `ProduceConsumeHistory` can check.
@@ -131,6 +136,7 @@ final class RecordWorkloads: SwarmPart {
                 metrics.map { checker.highestStart(of: $0.partitions[0]) > .zero } == true
             ),
             (.deleteRecords, hasDeletedRecords),
+            (.unsyncedTopics, clicks?.history.acknowledgedCount ?? 0 > 0),
         ]
         let settings = [Feature.minISROne, .followerFetching, .largeRecords, .journal].filter(
             selection.has)

@@ -9,6 +9,8 @@ protocol SwarmPart: AnyObject {
     /// The topics that the run creates before `start`. The run may reassign their partitions, and checks that consumers
     /// receive the same records from every leader.
     var workloads: [Workload] { get }
+    /// The topics that a mirror creates during `start`. The run treats them like `workloads` in all other respects.
+    var mirroredTopics: [Workload] { get }
     func start()
     /// Called at each step of the fault phase. This method must not advance the time.
     func performRandomOperation()
@@ -30,6 +32,7 @@ protocol SwarmPart: AnyObject {
 
 extension SwarmPart {
     var workloads: [Workload] { [] }
+    var mirroredTopics: [Workload] { [] }
     func start() {}
     func performRandomOperation() {}
     func inject(_ fault: Fault) -> Bool { false }

@@ -12,6 +12,9 @@ struct SwarmSelection: Equatable, Sendable {
         var optionalFeatures: [Feature] = []
         var faults: [Fault] = []
         var optionalFaults: [Fault] = []
+        /// The optional faults of which a seed chooses at most one, so that the preset's regression seeds keep their
+        /// histories. The default seeds combine these faults.
+        var alternativeFaults: Set<Fault> = []
 
         static let all = Preset(optionalFeatures: Feature.allCases, optionalFaults: Fault.allCases)
         static let transactions = Preset(
@@ -27,7 +30,8 @@ struct SwarmSelection: Equatable, Sendable {
             faults: [
                 .kill, .powerLoss, .powerLossDuringWrite, .pause, .isolation, .leaderMove,
                 .lostDerivedFiles, .storeErrors, .storeOutage, .damagedObjects,
-            ], optionalFaults: [.uncleanElection, .bucketAttachment, .remoteIndexLoss])
+            ], optionalFaults: [.uncleanElection, .bucketAttachment, .remoteIndexLoss],
+            alternativeFaults: [.uncleanElection, .remoteIndexLoss])
         static let backup = Preset(
             features: [.backup], optionalFeatures: [.journal],
             faults: [.kill, .isolation, .slowDisk, .storeErrors, .backupCrash],
@@ -41,8 +45,7 @@ struct SwarmSelection: Equatable, Sendable {
         let features =
             preset.features
             + preset.optionalFeatures.filter { feature in
-                // The journal is enabled by default, so most seeds have it.
-                Self.number(feature.rawValue, seed) % 12 < (feature == .journal ? 9 : 4)
+                Self.number(feature.rawValue, seed) % 12 < Self.twelfths(of: feature)
             }
         var faults = preset.faults
         let candidates = preset.optionalFaults.map { ($0, Self.number($0.rawValue, seed)) }
@@ -51,7 +54,8 @@ struct SwarmSelection: Equatable, Sendable {
                 fault.prerequisites.isEmpty
                     || fault.prerequisites.contains(where: features.contains),
                 !features.contains(where: { fault.conflicts(with: $0) }),
-                !faults.contains(where: { fault.conflicts(with: $0) })
+                !faults.contains(where: { fault.conflicts(with: $0) }),
+                !faults.contains(where: { preset.alternativeFaults.isSuperset(of: [$0, fault]) })
             else { continue }
             faults.append(fault)
         }
@@ -66,11 +70,24 @@ struct SwarmSelection: Equatable, Sendable {
 
     func has(_ fault: Fault) -> Bool { faults.contains(fault) }
 
+    /// Returns true if no feature or fault of the run excludes `fault`. An episode may then include that fault.
+    func permits(_ fault: Fault) -> Bool {
+        !features.contains { fault.conflicts(with: $0) }
+            && !faults.contains { fault.conflicts(with: $0) }
+    }
+
+    /// Returns the probability that a seed selects the feature, in twelfths.
+    private static func twelfths(of feature: Feature) -> UInt64 {
+        // The journal is enabled by default, so most seeds have it. A mirror needs a second cluster, which is costly.
+        [.journal: 9, .mirrorSource: 2, .mirrorDestination: 3][feature] ?? 4
+    }
+
     /// Returns `n` if a seed selects the fault with a probability of 1 in `n`.
     private static func rarity(of fault: Fault) -> UInt64 {
         // These two faults are frequent, because a bug with an absent replica appears only if the seed also selects
         // several specific features.
         if fault == .longAbsence || fault == .rollingOutage { return 2 }
+        if fault == .uncleanElection || fault == .laggingMetadata { return 3 }
         if fault == .slowBroker { return 30 }
         if fault == .lastingOutage || fault == .journalDamage { return 8 }
         // An episode takes several times as long as the other faults.

@@ -97,9 +97,11 @@ final class TieredStorageWorkload: SwarmPart {
             return
         }
         if cluster.isChosen(oneIn: 3) { degradeStore() }
+        let kinds = TieredCluster.UncleanElection.allCases.filter {
+            $0 != .emptyDisk || selection.permits(.diskReplacement)
+        }
         tiered.electUncleanly(
-            cluster.pick(TieredCluster.UncleanElection.allCases),
-            in: cluster.pick(workload.partitions), of: workload)
+            cluster.pick(kinds), in: cluster.pick(workload.partitions), of: workload)
     }
 
     /// Closes the topic's current consumer, and starts a new consumer at the earliest offset. The topic must have no

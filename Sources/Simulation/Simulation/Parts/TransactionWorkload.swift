@@ -25,10 +25,17 @@ final class TransactionWorkload: SwarmPart {
         self.cluster = cluster
         producerCount = selection.hasOnly(.transactions) ? 4 : 2
         history = TransactionHistory { [checker = cluster.checker] in checker.report($0, $1) }
+        let isUnsynced = selection.has(.unsyncedTopics)
+        let settings =
+            selection.has(.compaction)
+            ? RecordWorkloads.compaction() : [("internal.segment.bytes", "2048")]
         workload = Workload(
             on: cluster, topic: "transfers", partitionCount: 2,
-            settings: selection.has(.compaction)
-                ? RecordWorkloads.compaction() : [("internal.segment.bytes", "2048")])
+            settings: settings + (isUnsynced ? [RecordWorkloads.withoutSyncs] : []),
+            isVolatile: isUnsynced)
+        if isUnsynced {
+            cluster.checker.onPowerLoss = { [history] in history.unsyncedRecordsMayBeLost() }
+        }
     }
 
     var workloads: [Workload] { [workload] }

@@ -1,8 +1,6 @@
 package import InternalRecords
 package import Model
 internal import SimulatedIO
-internal import Wire
-internal import WireMessages
 
 /// One of two clusters in a simulation, with its own subset of the swarm's faults and replica moves. The module
 /// `MirrorSimulation` provides the workload and the checks.
@@ -112,19 +110,6 @@ package final class SimulatedSite {
     package func execute(
         _ command: ClusterMirrorCommand, until accept: @escaping (ClusterMirrorResult) -> Bool
     ) {
-        var request = DescribeClusterRequest()
-        request.unknownTaggedFields = [command.field()]
-        let action = ClusterMirrorAction(rawValue: command.actionCode) ?? .describe
-        admin.perform("mirror command \(action)", request) { [timeline = cluster.timeline] in
-            do {
-                guard let result = try ClusterMirrorResult(in: $0.unknownTaggedFields) else {
-                    return .unsupportedVersion
-                }
-                if !result.message.isEmpty { timeline.add("admin: \(result.message)") }
-                return accept(result) ? .none : .invalidRequest
-            } catch {
-                preconditionFailure("cannot decode the result of a mirror command: \(error)")
-            }
-        }
+        admin.execute(command, until: accept)
     }
 }

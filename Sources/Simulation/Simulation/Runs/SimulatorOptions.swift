@@ -10,10 +10,13 @@ public struct SimulatorOptions: Equatable, Sendable {
     public var stopsAtFailure = false
     /// If true, the output lists the pairs of a feature and a fault that the seeds have and have not reached.
     public var showsCoverage = false
+    /// If true, the output lists the combinations that no swarm run selects, and no seed runs.
+    public var showsExclusions = false
 
     public static let usage = """
         usage: simulate [SEED | FIRST-LAST | regressions] [KIND] [--timeline] [--twice] [--coverage]
                         [--until-failure] [--nodes N] [--seconds N]
+               simulate --exclusions
 
         Runs the given seeds (default: 1-200) and prints one line for each. `regressions` selects
         the seeds that failed in the past. For a failing seed, the output shows the violated
@@ -42,6 +45,7 @@ public struct SimulatorOptions: Equatable, Sendable {
         --timeline   print every event
         --twice      run each seed twice and check that the traces match
         --coverage   list the pairs of a feature and a fault that the seeds have reached
+        --exclusions  list the combinations that no seed selects, with the reasons
         --until-failure  stop after the first failing seed
         --nodes      number of combined nodes, 3 to 9 (default: chosen by the seed)
         --seconds    duration of fault injection in virtual seconds (default: 15)
@@ -69,6 +73,7 @@ public struct SimulatorOptions: Equatable, Sendable {
             case _ where SimulationKind(rawValue: argument) != nil:
                 kind = SimulationKind(rawValue: argument)
             case "--coverage": showsCoverage = true
+            case "--exclusions": showsExclusions = true
             case "--until-failure": stopsAtFailure = true
             case "regressions": wantsRegressions = true
             default:

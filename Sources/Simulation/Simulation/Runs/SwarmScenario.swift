@@ -36,14 +36,21 @@ final class SwarmScenario {
         }
         if selection.has(.undelete) { parts.append(UndeleteWorkload(on: cluster, selection)) }
         if selection.has(.tiering) { parts.append(TieredStorageWorkload(on: cluster, selection)) }
-        if selection.has(.uncleanElection), !selection.has(.tiering) {
-            parts.append(ElectionDuringRebuild(on: cluster))
+        if selection.has(.mirrorSource) || selection.has(.mirrorDestination) {
+            parts.append(
+                MirrorWorkload(on: cluster, selection, workloads: parts.flatMap(\.workloads)))
         }
+        let mirrored = parts.flatMap(\.mirroredTopics).flatMap(\.partitions)
+        if selection.has(.uncleanElection),
+            let elections = UncleanElections(on: cluster, selection, mirrored: mirrored)
+        {
+            parts.append(elections)
+        }
+        let partitions = parts.flatMap(\.workloads).flatMap(\.partitions) + mirrored
         let changes = ClusterChanges(
-            on: cluster, selection, guarded: messages,
-            partitions: parts.flatMap(\.workloads).flatMap(\.partitions))
+            on: cluster, selection, guarded: messages, partitions: partitions)
         injector.coordinate(with: changes.voters)
-        injector.allPartitions = parts.flatMap(\.workloads).flatMap(\.partitions)
+        injector.allPartitions = partitions
         parts += [changes, OperatorMistakes(on: cluster), oracle]
         if selection.has(.quorumRecovery) || selection.has(.outdatedQuorumRecovery) {
             let watched = records.workloads.filter { !$0.isCompacted }
@@ -185,9 +192,9 @@ final class SwarmScenario {
     private func verify() {
         for part in parts where isRunning { part.verify() }
         guard cluster.waitUntilHealthy() else { return }
-        let durable = parts.flatMap(\.workloads).filter { !$0.history.isVolatile }
-        LeaderRotation(cluster: cluster, workloads: durable.filter { !$0.hadOutdatedLeader })
-            .check()
+        let topics = parts.flatMap { $0.workloads + $0.mirroredTopics }
+        LeaderRotation(cluster: cluster, workloads: topics.filter { !$0.hadOutdatedLeader }).check()
+        let durable = topics.filter { !$0.history.isVolatile }
         // After these faults, brokers may set committed records aside. Only an operator can resolve the resulting
         // findings.
         let setsRecordsAside = [Fault.uncleanElection, .quorumRecovery].contains(

@@ -1,0 +1,59 @@
+internal import Bytes
+internal import Metadata
+package import Model
+
+/// A committed record that a broker has in a log or in its set-aside store.
+package struct StoredRecord {
+    package let offset: Offset
+    package let value: String
+}
+
+/// The check that the last copy of a record survives an unclean election. The election may remove such a record from
+/// the partition, but a broker must then keep the record in its set-aside store.
+extension InvariantChecker {
+    /// Returns the replicas that the controller has assigned to a partition.
+    package func replicas(of topicPartition: TopicPartition) -> [BrokerID] {
+        key(of: topicPartition).flatMap { partitions.partitionStates[$0]?.newest?.replicas } ?? []
+    }
+
+    /// Returns the end offset of the log on a node's disk.
+    package func logEnd(of topicPartition: TopicPartition, on node: BrokerID) -> Offset {
+        guard let log = partitions.disks.currentLog(of: node, topicPartition) else { return .zero }
+        log.refresh()
+        return log.end
+    }
+
+    /// Returns the newest committed record of each key that any of `nodes` has, in the order of the offsets.
+    package func newestStoredRecords(of topicPartition: TopicPartition, on nodes: [BrokerID])
+        -> [StoredRecord]
+    {
+        let end = committedEnd(of: topicPartition)
+        let committed = storedRecords(of: topicPartition, on: nodes).filter { $0.offset < end }
+        let newest = Dictionary(committed.map { ($0.key, $0) }) { $0.offset > $1.offset ? $0 : $1 }
+        return newest.values.sorted { $0.offset < $1.offset }.compactMap { record in
+            record.value?.utf8.map { StoredRecord(offset: record.offset, value: $0) }
+        }
+    }
+
+    /// Checks that one of `nodes` has each of `records`, unless retention has removed the record. No client may have
+    /// overwritten the keys of these records.
+    package func checkStillStored(
+        _ records: [StoredRecord], of topicPartition: TopicPartition, on nodes: [BrokerID]
+    ) {
+        let values = Set(storedRecords(of: topicPartition, on: nodes).compactMap { $0.value?.utf8 })
+        let start = highestStart(of: topicPartition)
+        guard let lost = records.first(where: { $0.offset >= start && !values.contains($0.value) })
+        else { return }
+        report(
+            .intactCopiesSurvive,
+            "\(topicPartition): the brokers have deleted the last copy of \(lost.value) at offset "
+                + "\(lost.offset.rawValue)")
+    }
+
+    private func storedRecords(of topicPartition: TopicPartition, on nodes: [BrokerID])
+        -> [RecordFingerprint]
+    {
+        nodes.flatMap { partitions.disks.allLogs(of: $0, topicPartition) }
+            .flatMap { $0.records(in: .zero..<Offset(.max)) }
+    }
+}

@@ -1,0 +1,143 @@
+internal import Model
+internal import SimulatedIO
+
+/// The part of a swarm run that elects a stale follower uncleanly, while that follower catches up or rebuilds its log
+/// (decision 0350). The replication invariants check that the follower still has its records. This part checks that the
+/// other replicas keep the records that the follower lacks.
+///
+/// The topic is not among the run's `workloads`, because the election loses acknowledged records.
+final class UncleanElections: SwarmPart {
+    private static let throttle = "replica.alter.log.dirs.io.max.bytes.per.second"
+    private static let retentionBytes = 2_048
+    private static let catchUpTimeout = Duration.seconds(10)
+
+    private let cluster: SimulatedCluster
+    private let selection: SwarmSelection
+    private let workload: Workload
+    /// The partitions that a mirror writes. An election must not lose their records, because the source has them.
+    private let mirrored: [TopicPartition]
+    private var partition: TopicPartition { workload.partitions[0] }
+    private var checker: InvariantChecker { cluster.checker }
+
+    /// Returns nil if the tiered topics already cover the run's features. `TieredStorageWorkload` elects their leaders.
+    init?(on cluster: SimulatedCluster, _ selection: SwarmSelection, mirrored: [TopicPartition]) {
+        let hasOtherTopics = selection.has(.compaction) || selection.has(.retention)
+        guard !selection.has(.tiering) || hasOtherTopics || !mirrored.isEmpty else { return nil }
+        var settings = [("internal.segment.bytes", "1024")]
+        // Only a compacted log is rebuilt, so most runs compact the topic.
+        if selection.has(.compaction) || cluster.isChosen(oneIn: 2) {
+            settings = RecordWorkloads.compaction()
+        } else if selection.has(.retention) {
+            settings.append(("retention.bytes", "\(Self.retentionBytes)"))
+            cluster.checker.setRetentionBytes(Self.retentionBytes, of: "sessions")
+        }
+        (self.cluster, self.selection, self.mirrored) = (cluster, selection, mirrored)
+        // The leader must be able to commit records that both followers lack.
+        workload = Workload(
+            on: cluster, topic: "sessions", partitionCount: 1,
+            settings: settings + [("min.insync.replicas", "1")], isVolatile: true, keyCount: 7)
+    }
+
+    func inject(_ fault: Fault) -> Bool {
+        guard fault == .uncleanElection, workload.createTopic(), cluster.waitUntilHealthy() else {
+            return false
+        }
+        let replicas = checker.inSync(partition).map { cluster[Int($0.rawValue)] }
+        guard let leader = replicas.last else { return false }
+        let followers = cluster.shuffled(Array(replicas.dropLast()))
+        let (stale, other) = (followers[0], followers[1])
+        if workload.isCompacted, cluster.isChosen(oneIn: 3) {
+            // The throttle keeps the follower's replacement log incomplete until the election.
+            workload.admin.configureCluster(Self.throttle, "100")
+            leaveBehind([stale])
+            stale.start()
+            cluster.waitUntil("the follower's broker serves") { stale.isServing }
+            cluster.wait(0...1_000)
+        } else {
+            leaveBehind(cluster.isChosen(oneIn: 4) ? [stale] : [stale, other])
+            catchUpPartly(stale)
+        }
+        for broker in cluster.brokers where broker !== stale { broker.kill() }
+        if selection.permits(.diskReplacement), cluster.isChosen(oneIn: 2) { leader.replaceDisk() }
+        // The followers cannot know whether the leader will return, so they must act as if they had the only copies.
+        let survivors = checker.newestStoredRecords(of: partition, on: followers.map(\.id))
+        let isElected = elect(stale)
+        for broker in cluster.brokers where broker !== leader { broker.start() }
+        workload.admin.configureCluster(Self.throttle, "\(Int64.max)")
+        cluster.waitUntil("the other follower is in sync") {
+            checker.inSync(partition).contains(other.id)
+        }
+        write { cluster.wait(500...1_500) }
+        // A rebuild may remove a value whose tombstone has expired, so only the numbered values must survive.
+        checker.checkStillStored(
+            survivors.filter { ProduceConsumeHistory.Value($0.value) != nil }, of: partition,
+            on: followers.map(\.id))
+        cluster.waitUntilHealthy()
+        return isElected
+    }
+
+    /// Writes, overwrites and deletes keys while `body` advances the time, and waits until all writes have completed.
+    private func write(during body: () -> Void) {
+        let tombstones = TombstoneProducer(on: cluster.makeClient(), topic: workload.topic)
+        tombstones.start()
+        workload.start(1, every: .milliseconds(110), burstMax: 3)
+        body()
+        tombstones.stop()
+        workload.stopSending()
+        cluster.waitUntil("the writes have completed") {
+            tombstones.isIdle && workload.isIdle && workload.admin.isIdle
+        }
+    }
+
+    /// Kills followers that have records, one after another, and lets the leader compact or delete later records.
+    private func leaveBehind(_ followers: [SimulatedNode]) {
+        write {
+            for follower in followers {
+                cluster.wait(700...1_500)
+                follower.kill()
+            }
+            cluster.wait(3_000...4_000)
+        }
+    }
+
+    /// Starts a follower, and returns when the follower has fetched a random part of the records that it has missed.
+    private func catchUpPartly(_ follower: SimulatedNode) {
+        let start = checker.logEnd(of: partition, on: follower.id)
+        let missed = Int(checker.committedEnd(of: partition) - start)
+        let target = start + Int64(cluster.randomInt(0...max(0, missed * 2 / 3)))
+        follower.start()
+        _ = cluster.time.advance(atMost: Self.catchUpTimeout) {
+            checker.logEnd(of: partition, on: follower.id) >= target
+        }
+    }
+
+    /// Elects the only running broker. Returns true if a partition has needed an unclean election.
+    private func elect(_ stale: SimulatedNode) -> Bool {
+        if cluster.isChosen(oneIn: 2) {
+            cluster.wait(0...500)
+            stale.losePower()
+            stale.start()
+        }
+        cluster.waitUntil("only the follower's broker serves") {
+            stale.isServing
+                && ([partition] + mirrored).allSatisfy {
+                    checker.inSync($0).allSatisfy { $0 == stale.id }
+                }
+        }
+        if selection.has(.directoryMoves) {
+            workload.admin.move(partition, of: stale.id, to: cluster.pick(cluster.plan.directories))
+        }
+        return ([partition] + mirrored).map { elect(stale, in: $0) }.contains(true)
+    }
+
+    /// Returns false if the partition needs no unclean election, or if `stale` is not one of its replicas.
+    private func elect(_ stale: SimulatedNode, in partition: TopicPartition) -> Bool {
+        guard checker.inSync(partition).isEmpty, checker.replicas(of: partition).contains(stale.id)
+        else { return false }
+        checker.allowUncleanElection(in: partition) { _ in }
+        workload.admin.electUncleanLeader(of: partition, through: stale.id)
+        return cluster.waitUntil("the elected replica leads \(partition)") {
+            workload.admin.isIdle && checker.inSync(partition) == [stale.id]
+        }
+    }
+}
