@@ -433,10 +433,10 @@ class Protocol(unittest.TestCase):
             ended = self.epoch_end(connection, topic, epoch, current_leader_epoch=requested)
             self.assertEqual(ended.error_code, error)
 
-    def test_follower_serves_fetches_with_the_debugging_replica_id(self):
+    def test_follower_serves_fetches_of_tools_and_consumers(self):
         topic = self.topic()
         self.write(topic, 3)
-        leader, epoch = self.leader(topic)
+        leader, _ = self.leader(topic)
         self.ids[topic] = self.described(topic).topic_id
         number = next(n for n in self.cluster.nodes if n != leader)
         follower = self.connect(number)
@@ -453,14 +453,11 @@ class Protocol(unittest.TestCase):
         self.assertGreater(len(found.records), 0)
         self.assertEqual(fetched(fetch_offset=3).error_code, NONE)
         self.assertEqual(fetched(fetch_offset=4).error_code, OFFSET_OUT_OF_RANGE)
-        # Without replica.selector.class, a follower redirects consumers to the leader.
-        for version in (10, 11):
-            reported = self.parts(self.fetch(follower, topic, {0: {}}, version=version))[0]
-            self.assertEqual(reported.error_code, NOT_LEADER)
-        reply = self.fetch(follower, topic, {0: {}}, version=16)
-        part = self.parts(reply)[0]
-        self.assertEqual(part.error_code, NOT_LEADER)
-        self.assertEqual((part.current_leader.leader_id, part.current_leader.leader_epoch), (leader, epoch))
+        # As in Kafka, a follower also serves consumers from v11 on, even without replica.selector.class.
+        self.assertEqual(self.parts(self.fetch(follower, topic, {0: {}}, version=10))[0].error_code, NOT_LEADER)
+        for version in (11, 16):
+            served = self.parts(self.fetch(follower, topic, {0: {}}, version=version))[0]
+            self.assertEqual((served.error_code, served.records), (NONE, found.records))
 
     def test_broker_without_a_replica_returns_not_leader_with_the_leader_endpoint(self):
         topic = self.id().split(".")[-1]

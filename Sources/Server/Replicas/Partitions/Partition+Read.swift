@@ -38,13 +38,11 @@ extension Partition {
     }
 
     /// Returns true if a follower may serve `reader`. Followers serve three kinds of readers: a leader that is
-    /// repairing its log, tools that compare replicas, and consumers if fetching from followers is enabled (KIP-392).
+    /// repairing its log, tools that compare replicas, and consumers that use Fetch v11 or later (KIP-392).
     private func followerCanServe(for reader: FetchClient) -> Bool {
         switch reader {
         case .follower(let id, _): return id == assigned.leader
-        case .consumer(_, let place):
-            guard let place else { return false }
-            return place.isTool || context.node.fetchSettings.usesRackAwareReplicas
+        case .consumer(_, let place): return place != nil
         }
     }
 
