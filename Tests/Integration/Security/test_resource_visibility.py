@@ -336,3 +336,14 @@ class ResourceVisibility(unittest.TestCase):
         self.check(self.broker_port, "member", topics)
         self.check(self.broker_port, "outsider", everything, variants=6)
         self.check(self.controller_port, "outsider", everything, variants=4)
+
+    def test_group_description_omits_a_hidden_topic_that_is_only_subscribed(self):
+        member = self.connect(self.broker_port, "member")
+        subscription = {"MemberId": "member", "SubscribedTopicNames": ["hidden-missing"]}
+        for kind, fields in ("Consumer", {"RebalanceTimeoutMs": 60000, "TopicPartitions": []}), ("Share", {}):
+            with self.subTest(kind):
+                group_id = f"team-waiting-{kind}"
+                self.succeed(f"{kind}GroupHeartbeat", 1, GroupId=group_id, **subscription, **fields)
+                group = member.call(f"{kind}GroupDescribe", 1, GroupIds=[group_id])["Groups"][0]
+                self.assertEqual(group["ErrorCode"], 0)
+                self.assertEqual([each["SubscribedTopicNames"] for each in group["Members"]], [[]])

@@ -16,11 +16,20 @@ protocol GroupDescription: Sendable {
     var errorMessage: String? { get set }
     var authorizedOperations: Int32 { get set }
     var unknownTaggedFields: [RawTaggedField] { get set }
-    /// Every topic that appears in the group description. The client needs DESCRIBE on all of them.
+    /// The topics in the assignments or in the topology. The client needs DESCRIBE on all of them.
     var topicNames: [Identifier] { get }
+    /// The topics to which the members subscribe by name.
+    var subscribedTopics: Set<Identifier> { get }
+    /// Removes topics from the members' subscriptions. As in Kafka, a subscription alone does not fail the description.
+    mutating func removeSubscriptions(to topics: Set<Identifier>)
 }
 
 extension GroupDescription {
+    /// Empty, because the description of a classic group or a streams group has no subscriptions.
+    var subscribedTopics: Set<Identifier> { [] }
+
+    mutating func removeSubscriptions(to topics: Set<Identifier>) {}
+
     /// Creates an entry that has only a group ID and an error code.
     init(_ groupID: Identifier, error: ErrorCode) {
         self.init()
@@ -76,6 +85,10 @@ extension RequestScope {
                 var group = Group(groupID, error: error)
                 guard error == .none else { return reply(group) }
                 populate(&group, coordinator)
+                if access != nil {
+                    group.removeSubscriptions(
+                        to: group.subscribedTopics.filter { !access.canSee(.topic, $0) })
+                }
                 guard access.mayDescribe(topics: group.topicNames) else {
                     var denied = Group(groupID, error: .topicAuthorizationFailed)
                     denied.errorMessage = RequestAuthorizer.hiddenTopicsMessage

@@ -33,8 +33,16 @@ extension ConsumerGroupDescribeRequest: GroupDescribeRequest {}
 extension ConsumerGroupDescribeResponse.DescribedGroup: GroupDescription {
     var topicNames: [Identifier] {
         members.flatMap { member in
-            member.subscribedTopicNames + member.assignment.topicPartitions.map(\.topicName)
+            member.assignment.topicPartitions.map(\.topicName)
                 + member.targetAssignment.topicPartitions.map(\.topicName)
+        }
+    }
+
+    var subscribedTopics: Set<Identifier> { Set(members.flatMap(\.subscribedTopicNames)) }
+
+    mutating func removeSubscriptions(to topics: Set<Identifier>) {
+        for index in members.indices {
+            members[index].subscribedTopicNames.removeAll(where: topics.contains)
         }
     }
 

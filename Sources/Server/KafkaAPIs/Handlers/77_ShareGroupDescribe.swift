@@ -29,7 +29,15 @@ extension ShareGroupDescribeRequest: GroupDescribeRequest {}
 
 extension ShareGroupDescribeResponse.DescribedGroup: GroupDescription {
     var topicNames: [Identifier] {
-        members.flatMap { $0.subscribedTopicNames + $0.assignment.topicPartitions.map(\.topicName) }
+        members.flatMap { $0.assignment.topicPartitions.map(\.topicName) }
+    }
+
+    var subscribedTopics: Set<Identifier> { Set(members.flatMap(\.subscribedTopicNames)) }
+
+    mutating func removeSubscriptions(to topics: Set<Identifier>) {
+        for index in members.indices {
+            members[index].subscribedTopicNames.removeAll(where: topics.contains)
+        }
     }
 
     fileprivate mutating func populate(_ found: DescribedShareGroup, _ image: MetadataImage) {
