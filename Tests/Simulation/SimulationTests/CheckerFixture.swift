@@ -120,9 +120,17 @@ final class CheckerFixture {
             image(isr, elr, leader, epoch, partitionEpoch, offset, adding: adding), of: 1)
     }
 
+    /// Shows the checker a metadata image in which the controller has elected `leader` uncleanly.
+    func commitUncleanElection(
+        of leader: Int32, epoch: Int32, partitionEpoch: Int32, at offset: Int64
+    ) {
+        checker.observe(
+            image([leader], [], leader, epoch, partitionEpoch, offset, isRecovering: true), of: 1)
+    }
+
     func image(
         _ isr: [Int32], _ elr: [Int32], _ leader: Int32?, _ epoch: Int32, _ partitionEpoch: Int32,
-        _ offset: Int64, adding: [Int32] = []
+        _ offset: Int64, adding: [Int32] = [], isRecovering: Bool = false
     ) -> MetadataImage {
         var topic = TopicRecord()
         topic.name = "orders"
@@ -137,6 +145,7 @@ final class CheckerFixture {
         partition.addingReplicas = adding
         partition.leader = leader ?? -1
         partition.leaderEpoch = epoch
+        partition.leaderRecoveryState = isRecovering ? 1 : 0
         partition.partitionEpoch = partitionEpoch
         var image = MetadataImage()
         do {

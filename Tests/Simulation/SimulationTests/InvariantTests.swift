@@ -80,6 +80,24 @@ struct PartitionInvariantTests {
         #expect(fixture.violated == (end == 0 ? [.intactCopiesSurvive] : []))
     }
 
+    @Test(arguments: [false, true])
+    func `the checker reports an unclean leader only if it lacks a record that it once had`(
+        hasLostRecord: Bool
+    ) throws {
+        for node in 1...2 { try fixture.write(node, 0) }
+        fixture.observeReplica(1, end: 1, highWatermark: 1)
+        fixture.commit(isr: [1], partitionEpoch: 1, at: 2)
+        try fixture.write(1, 1)
+        fixture.observeReplica(1, partitionEpoch: 1, isr: [1], end: 2, highWatermark: 2)
+        if hasLostRecord { fixture.disks[1].remove(fixture.segment(0)) }
+        fixture.checker.allowUncleanElection(in: TopicPartition("orders", 0)) { _ in }
+        fixture.commitUncleanElection(of: 2, epoch: 1, partitionEpoch: 2, at: 3)
+        let end: Int64 = hasLostRecord ? 0 : 1
+        fixture.observeReplica(
+            2, epoch: 1, partitionEpoch: 2, isr: [2], end: end, highWatermark: end)
+        #expect(fixture.violated == (hasLostRecord ? [.electionsKeepReplicatedRecords] : []))
+    }
+
     @Test func `the checker reports an ELR member that lacks committed records`() throws {
         for node in 1...2 { try fixture.write(node, 0) }
         fixture.observeReplica(1, end: 1, highWatermark: 1)

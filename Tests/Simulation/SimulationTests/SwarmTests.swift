@@ -25,6 +25,28 @@ struct SwarmTests {
         #expect(invalid == [])
     }
 
+    @Test func `the first 5000 seeds choose every pair of faults that no exclusion lists`() {
+        var chosen: [Fault: Set<Fault>] = [:]
+        for seed in 1...5_000 as ClosedRange<UInt64> {
+            let faults = SwarmSelection(seed: seed).faults
+            for fault in faults { chosen[fault, default: []].formUnion(faults) }
+        }
+        let missing = Fault.allCases.flatMap { fault in
+            Fault.allCases.filter {
+                !fault.conflicts(with: $0) && chosen[fault]?.contains($0) != true
+            }
+            .map { "\(fault) \($0)" }
+        }
+        #expect(missing == [])
+    }
+
+    @Test func `the regression seeds of tiered storage keep their faults`() {
+        for seed in [37, 88] as [UInt64] {
+            let selection = SwarmSelection(seed: seed, .tiered)
+            #expect(selection.has(.uncleanElection) != selection.has(.remoteIndexLoss))
+        }
+    }
+
     @Test func `the coverage counts only the pairs that occurred in the same run`() {
         var coverage = SwarmCoverage(features: [.compaction], faults: [.kill])
         coverage.add(SwarmCoverage(features: [.tiering, .backup], faults: [.pause]))
@@ -33,7 +55,9 @@ struct SwarmTests {
 
     /// In this seed, the leader of a quorum of three voters shuts down.
     @Test func `a swarm run repeats its trace for the same seed`() {
-        let runs = (0..<2).map { _ in SwarmScenario(seed: 100_315, recordsTimeline: false) }
+        var preset = SwarmSelection.Preset.all
+        preset.optionalFeatures.removeAll { $0 == .unsyncedTopics }
+        let runs = (0..<2).map { _ in SwarmScenario(seed: 100_315, preset, recordsTimeline: false) }
         for run in runs { run.execute() }
         runs[0].cluster.expectNoViolation()
         #expect(runs[0].cluster.time.trace == runs[1].cluster.time.trace)

@@ -34,4 +34,22 @@ struct TransactionSeedTests {
         history.verify()
         #expect(causes == ["b", "c", "d"])
     }
+
+    @Test func `a power loss excuses only the missing records of unfinished transactions`() {
+        var causes: [String] = []
+        let history = TransactionHistory { _, cause in causes.append(String(cause.prefix(1))) }
+        for name in ["a", "b"] {
+            history.began(name, ["\(name)1", "\(name)2"], by: "first")
+            history.ended(name, isCommit: true)
+        }
+        history.began("c", ["c1"], by: "second")
+        history.unsyncedRecordsMayBeLost()
+        history.ended("c", isCommit: false)
+        history.began("d", ["d1", "d2"], by: "second")
+        history.ended("d", isCommit: true)
+        for value in ["a1", "b1", "c1", "d1"] { history.read(value) }
+        history.verify()
+        #expect(causes == ["a", "c", "d"])
+        #expect(history.unread == ["a2", "d2"])
+    }
 }
