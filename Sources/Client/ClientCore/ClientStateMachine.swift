@@ -175,6 +175,19 @@ extension ClientStateMachine {
         guard let peer = network.leastLoadedPeer(now: now, besides: pendingMetadataServer) else {
             return
         }
+        requestMetadata(from: peer, now: now)
+    }
+
+    /// Sends a pending Metadata request as the first request on a connection that replaces a timed-out connection.
+    ///
+    /// A broker responds in order. If Produce requests time out on all connections, a Metadata request behind them
+    /// fails in every attempt, and the client would never learn of a new leader.
+    private mutating func refreshMetadataAfterTimeout(of peer: Peer, now: Instant) {
+        guard case .node = peer, metadata.isAwaitingRefresh, needsMetadata else { return }
+        requestMetadata(from: peer, now: now)
+    }
+
+    private mutating func requestMetadata(from peer: Peer, now: Instant) {
         pendingMetadataServer = network.address(of: peer)
         network.submit(
             metadata.makeRequest(now: now), for: .metadata, to: peer,
@@ -232,8 +245,8 @@ extension ClientStateMachine {
                     group?.coordinatorLost(&network, now: now)
                     share?.coordinatorLost(now: now)
                 }
-            case .ready:
-                break
+            case .ready(let peer, let followsTimeout):
+                if followsTimeout { refreshMetadataAfterTimeout(of: peer, now: now) }
             }
         }
     }

@@ -2,6 +2,7 @@ import ClientCore
 import Model
 import TestSupport
 import Testing
+import WireMessages
 
 @Suite("Producer after a request timeout")
 struct ProducerTimeoutTests {
@@ -23,5 +24,28 @@ struct ProducerTimeoutTests {
             harness.pendingRequests = []
             try harness.advanceTime(by: .milliseconds(5_500))
         }
+    }
+
+    /// A broker responds in order, so a Metadata request behind a Produce request times out with that request.
+    @Test func `the producer finds a new leader while Produce requests time out on all brokers`()
+        throws
+    {
+        var (client, producer) = (ClientTestHarness.configuration, ProducerConfiguration())
+        client.requestTimeout = .seconds(5)
+        producer.deliveryTimeout = .seconds(120)
+        var cluster = ClientTestHarness.Cluster()
+        cluster.topics["t"] = [1, 2, 3]
+        cluster.unreachable = [3]
+        var harness = ClientTestHarness(cluster, configuration: client, producer: producer)
+        for partition in Int32(0)..<3 { _ = try harness.send("t", partition, value: "x") }
+        try harness.advanceTime(by: .seconds(22))
+        harness.cluster.topics["t"] = [1, 2, 1]
+        harness.cluster.epochs[TopicPartition("t", 2)] = LeaderEpoch(1)
+        let earlierCount = harness.pendingRequests.count
+        try harness.advanceTime(by: .seconds(6))
+        let partitions = try harness.pendingRequests.dropFirst(earlierCount).flatMap {
+            try $0.request(ProduceRequest.self).topicData.flatMap(\.partitionData).map(\.index)
+        }
+        #expect(partitions.contains(2))
     }
 }

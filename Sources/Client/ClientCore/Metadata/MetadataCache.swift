@@ -148,6 +148,11 @@ struct MetadataCache: Sendable {
     /// Returns true if a metadata request should be sent now.
     func isRefreshDue(now: Instant) -> Bool { now >= nextRefresh }
 
+    /// True if a refresh has been requested or sent, and no response has arrived yet.
+    var isAwaitingRefresh: Bool {
+        if case .idle = refresh { false } else { true }
+    }
+
     /// The time at which the next metadata request is due.
     var nextRefresh: Instant {
         switch refresh {

@@ -243,8 +243,9 @@ extension NetworkClient {
         connections[index].state = .ready(id)
         connections[index].failures = 0
         connections[index].lastFailure = nil
+        events.append(
+            .ready(connections[index].peer, followsTimeout: connections[index].isUnresponsive))
         connections[index].isUnresponsive = false
-        events.append(.ready(connections[index].peer))
         sendWaiting(index, on: id, now: now)
     }
 

@@ -10,7 +10,8 @@ enum NetworkEvent: Sendable {
     /// The request failed without a response. If `wasSent` is true, the server may have processed it.
     case failed(RequestPurpose, ClientError, wasSent: Bool)
     /// A peer's connection became ready for requests.
-    case ready(Peer)
+    /// `followsTimeout` is true if the client closed the previous connection to the peer after a request timeout.
+    case ready(Peer, followsTimeout: Bool)
     /// A peer's connection closed, or a connection attempt failed.
     case lost(Peer)
 }
