@@ -317,7 +317,6 @@ public final class BrokerServer: Sendable {
             settings, bootstrap: storage.bootstrap, loop: node.world.metadataLoop,
             logging: node.logging, metrics: node.metrics, seed: node.world.entropy.next())
         driver.records = quorum
-        driver.confirmsLeadershipOnDemand = !configuration.hasFrequentNoOps
         return driver
     }
 

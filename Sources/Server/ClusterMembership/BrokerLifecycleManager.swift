@@ -21,36 +21,6 @@ internal import WireMessages
 /// successful heartbeat extends the broker's lease. A broken connection is replaced immediately, because the controller
 /// fences the broker after a short grace period.
 package final class BrokerLifecycleManager {
-    /// The contents of this broker's BrokerRegistration request.
-    package struct Registration {
-        package let brokerID: BrokerID
-        package let clusterID: String
-        package var incarnationID: UUID
-        package var endpoints: [Endpoint]
-        package let features: [(name: String, levels: ClosedRange<Int16>)]
-        package let rack: Identifier?
-        /// The log directories, including failed ones whose ID is known. Heartbeats report which have failed.
-        package let directories: [DirectoryID]
-        /// The broker epoch under which the directories were last used, or `.none` if they may have lost data.
-        var previousEpoch = BrokerEpoch.none
-        /// How the previous process stopped and where it ran.
-        var previousRun: PreviousBrokerRun?
-
-        package init(
-            brokerID: BrokerID, clusterID: String, incarnationID: UUID, endpoints: [Endpoint],
-            features: [(name: String, levels: ClosedRange<Int16>)], rack: Identifier?,
-            directories: [DirectoryID]
-        ) {
-            self.brokerID = brokerID
-            self.clusterID = clusterID
-            self.incarnationID = incarnationID
-            self.endpoints = endpoints
-            self.features = features
-            self.rack = rack
-            self.directories = directories
-        }
-    }
-
     /// The supported BrokerRegistration versions. Version 4 is the first that can report a feature whose minimum level
     /// is 0.
     static let registrationVersions: ClosedRange<Int16> = 4...4
@@ -101,6 +71,8 @@ package final class BrokerLifecycleManager {
     /// Called after each registration that has failed while another process uses this broker's ID. The argument is true
     /// if the active controller has responded.
     var duplicateRejected: ((_ hasReachedController: Bool) -> Void)?
+    /// Called to request an immediate call of `storageChecked`.
+    var storageCheckRequested: (() -> Void)?
     /// Called with the reason when the broker cannot join the cluster.
     var failed: ((String) -> Void)?
 
@@ -117,8 +89,7 @@ package final class BrokerLifecycleManager {
     private var registeredEndpoints: [Endpoint] = []
     private var isUpdateInFlight = false
     private var hasServed = false
-    /// True if heartbeats request that this broker be fenced, because its storage is stalled.
-    private var wantsFence = false
+    private var stallFencing = StallFencing.healthy
     /// True once the current broker epoch is persisted in the log directories.
     private var isEpochPersisted = false
     private var isShuttingDown = false
@@ -162,7 +133,10 @@ package final class BrokerLifecycleManager {
 
     func controllerChanged(to id: BrokerID?, _ endpoint: Endpoint?) {
         channel.controllerChanged(to: id, endpoint)
-        if id != controllerID { lease.controllerChanged(at: loop.now) }
+        if id != controllerID {
+            lease.controllerChanged(at: loop.now)
+            if id != nil { lease.handoverObserved(at: loop.now) }
+        }
         controllerID = id
         connectionLosses = 0
         // A new controller gives Martlet brokers only half a second to send a heartbeat.
@@ -174,7 +148,7 @@ package final class BrokerLifecycleManager {
     private func register() {
         guard !isStopped else { return }
         registeredEndpoints = registration.endpoints
-        var request = makeRegistrationRequest()
+        var request = registration.makeRequest()
         let process = BrokerProcess(
             id: idConflicts.processID,
             followsCleanShutdown: registration.previousRun?.isCleanShutdown == true,
@@ -185,26 +159,6 @@ package final class BrokerLifecycleManager {
         channel.send(request, versions: Self.registrationVersions, timeout: .seconds(5)) {
             [weak self] in self?.handleRegistrationResponse($0)
         }
-    }
-
-    private func makeRegistrationRequest() -> BrokerRegistrationRequest {
-        var request = BrokerRegistrationRequest(
-            brokerID: registration.brokerID.rawValue, clusterID: registration.clusterID,
-            incarnationID: registration.incarnationID,
-            listeners: registration.endpoints.map {
-                BrokerRegistrationRequest.Listener(
-                    name: $0.listener, host: $0.host, port: $0.port,
-                    securityProtocol: $0.securityProtocol.rawValue)
-            },
-            features: registration.features.map {
-                BrokerRegistrationRequest.Feature(
-                    name: $0.name, minSupportedVersion: $0.levels.lowerBound,
-                    maxSupportedVersion: $0.levels.upperBound)
-            }, rack: registration.rack, logDirs: registration.directories.map(\.uuid))
-        if registration.previousRun?.isCleanShutdown == true {
-            request.previousBrokerEpoch = registration.previousEpoch.rawValue
-        }
-        return request
     }
 
     /// Advertises `endpoints` from now on, after a dynamic config has changed the listeners.
@@ -221,7 +175,7 @@ package final class BrokerLifecycleManager {
             !isStopped
         else { return }
         isUpdateInFlight = true
-        var request = makeRegistrationRequest()
+        var request = registration.makeRequest()
         request.logDirs.removeAll { id in offlineDirectories.contains { $0.uuid == id } }
         channel.send(
             request, versions: Self.registrationVersions, timeout: Self.heartbeatTimeoutMin
@@ -341,7 +295,7 @@ package final class BrokerLifecycleManager {
         mustRepeat = false
         var request = BrokerHeartbeatRequest(
             brokerID: registration.brokerID.rawValue, brokerEpoch: epoch.rawValue,
-            currentMetadataOffset: appliedOffset().rawValue, wantFence: wantsFence,
+            currentMetadataOffset: appliedOffset().rawValue, wantFence: stallFencing == .requestingFence,
             wantShutDown: isShuttingDown)
         // The controller can elect new leaders before its response arrives, so the lease must end first.
         if request.wantFence { lease.revoke() }
@@ -352,11 +306,14 @@ package final class BrokerLifecycleManager {
         request.unknownTaggedFields += MembershipFields.fields(
             echoing: idConflicts.processIDsToEcho)
         request.unknownTaggedFields.append(PeerReachabilityReport(peers: peerReachability()).field)
-        let sentAt = loop.now
+        let (sentAt, requestsCommit) = (loop.now, stallFencing == .requestingCommit)
+        if requestsCommit { request.unknownTaggedFields.append(CommitRequest.field) }
         channel.send(
             request, versions: Self.heartbeatVersions,
             timeout: max(node.configuration.brokerSessionTimeout, Self.heartbeatTimeoutMin)
-        ) { [weak self] in self?.handleHeartbeatResponse($0, sentAt: sentAt) }
+        ) { [weak self] in
+            self?.handleHeartbeatResponse($0, sentAt: sentAt, followsCommit: requestsCommit)
+        }
     }
 
     /// The cordoned log directories to report. Nil until the broker has replayed its registration, because its dynamic
@@ -366,7 +323,7 @@ package final class BrokerLifecycleManager {
     }
 
     private func handleHeartbeatResponse(
-        _ result: Result<BrokerHeartbeatResponse, PeerError>, sentAt: Instant
+        _ result: Result<BrokerHeartbeatResponse, PeerError>, sentAt: Instant, followsCommit: Bool
     ) {
         isHeartbeatInFlight = false
         guard !isStopped, case .success(let response) = result else { return }
@@ -384,6 +341,7 @@ package final class BrokerLifecycleManager {
                 sentAt: sentAt, HeartbeatFeedback(in: response.unknownTaggedFields),
                 applied: appliedOffset())
             applyHeartbeatResponse(response)
+            if followsCommit, stallFencing.commitConfirmed() { storageCheckRequested?() }
             updateRegistration()
             if mustRepeat { sendHeartbeat() }
         case .staleBrokerEpoch, .brokerIdNotRegistered:
@@ -392,7 +350,10 @@ package final class BrokerLifecycleManager {
             epoch = .none
             register()
         default:
-            if response.errorCode == .notController { lease.controllerChanged(at: loop.now) }
+            if response.errorCode == .notController {
+                lease.controllerChanged(at: loop.now)
+                lease.handoverObserved(at: loop.now)
+            }
             // Retry before the next interval. Once the controller is active, it soon fences brokers without a
             // heartbeat.
             loop.scheduleTimer(at: loop.now + nextBackoff()) { [weak self] in self?.sendHeartbeat()
@@ -430,7 +391,10 @@ package final class BrokerLifecycleManager {
     private func connectionLost(_ reason: CloseReason) {
         isHeartbeatInFlight = false
         lease.connectionLost(at: loop.now)
-        if case .failed(let error) = reason, error.kind == .refused { lease.controllerIsDown() }
+        if case .failed(let error) = reason, error.kind == .refused {
+            lease.controllerIsDown()
+            lease.handoverObserved(at: loop.now)
+        }
         guard !isStopped else { return }
         let backoff = Self.reconnectBackoff.doubled(
             connectionLosses, upTo: Self.reconnectBackoffMax)
@@ -446,17 +410,11 @@ package final class BrokerLifecycleManager {
     }
 
     /// Requests to be fenced while the storage is stalled, and to be unfenced afterwards.
-    ///
-    /// Fencing helps only if another broker can take over and the controller can commit the change. Otherwise it would
-    /// take effect after the stall, and prolong the outage.
-    func storageChecked(isStalled: Bool, hasActivePeer: @autoclosure () -> Bool) {
-        let wanted =
-            isStalled
-            && (wantsFence || node.state == .recovery
-                || (node.lease.isRenewing(at: loop.now) && hasActivePeer()))
-        guard wanted != wantsFence else { return }
-        wantsFence = wanted
-        sendHeartbeat()
+    func storageChecked(isStalled: Bool, hasActivePeer: Bool) {
+        let before = stallFencing
+        stallFencing.storageChecked(
+            isStalled: isStalled, isFenced: node.state == .recovery, hasActivePeer: hasActivePeer)
+        if stallFencing != before { sendHeartbeat() }
     }
 
     /// Handles progress in metadata replay. Sends a heartbeat if the controller may be waiting for the new offset,
@@ -488,13 +446,5 @@ package final class BrokerLifecycleManager {
         isStopped = true
         channel.disconnected = nil
         channel.close()
-    }
-}
-
-extension ErrorCode {
-    /// True for registration errors that are not retriable.
-    fileprivate var isFatalForRegistration: Bool {
-        self == .inconsistentClusterId || self == .invalidRegistration
-            || self == .unsupportedVersion || self == .invalidRequest
     }
 }

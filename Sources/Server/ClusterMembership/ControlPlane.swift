@@ -178,8 +178,9 @@ package final class ControlPlane {
         stalls.checked = { [weak self] needsFencing in
             guard let self else { return }
             self.lifecycle?.storageChecked(
-                isStalled: needsFencing, hasActivePeer: self.hasActivePeer)
+                isStalled: needsFencing, hasActivePeer: needsFencing && self.hasActivePeer)
         }
+        lifecycle.storageCheckRequested = { [weak self] in self?.stalls.check() }
     }
 
     /// The IDs of the directories in `cordoned.log.dirs`, or nil if `metadata.version` does not support cordoning.

@@ -37,6 +37,12 @@ package struct PeerReachabilityReport: Equatable {
     }
 }
 
+/// An empty tagged field of the BrokerHeartbeat request, which makes the controller commit a record before it responds
+/// (`StallFencing`). Apache Kafka's controllers ignore the field, but they commit a no-op record twice a second.
+package enum CommitRequest {
+    package static let field = RawTaggedField(tag: 0x4d7b, data: .empty)
+}
+
 /// The controller's additions to the BrokerHeartbeat response, sent as a tagged field to a broker whose request had a
 /// `PeerReachabilityReport`.
 package struct HeartbeatFeedback: Equatable {

@@ -20,6 +20,8 @@ public struct BrokerHeartbeat: Sendable {
     public var echoedProcessIDs: [UUID] = []
     /// The results of the broker's attempts to connect to other brokers (decision 0150).
     public var peers: [BrokerID: PeerReachability] = [:]
+    /// True if the response must follow the commit of a new record, as evidence that the quorum can write.
+    public var requestsCommit = false
 
     public init(
         broker: BrokerID, epoch: BrokerEpoch, metadataOffset: Offset, wantsFence: Bool = false,
@@ -86,6 +88,9 @@ extension Controller {
         reply.rejectedProcesses =
             active?.rejectedProcesses.recordHeartbeat(request, of: broker, now: now) ?? []
         reply.isUnreachable = unreachableBrokers.contains(broker.id)
+        if request.requestsCommit, draft.records.isEmpty, lastPendingOffset == nil {
+            return ControllerResult([.noOp(NoOpRecord())], reply)
+        }
         return ControllerResult(draft.records, reply)
     }
 

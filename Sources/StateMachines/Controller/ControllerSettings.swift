@@ -32,7 +32,7 @@ public struct ControllerSettings: Sendable {
     /// not at fault for missing heartbeats.
     public var stallTolerance: Duration = .milliseconds(200)
     /// The idle time after which a no-op record is written (KIP-835), or nil to disable no-op records.
-    public var noOpInterval: Duration? = .milliseconds(500)
+    public var noOpInterval: Duration? = .seconds(60)
     /// The interval between automatic preferred leader elections, or nil to disable them.
     public var balanceInterval: Duration? = .seconds(300)
     /// The interval between unclean election attempts for leaderless partitions that allow them.
@@ -46,6 +46,9 @@ public struct ControllerSettings: Sendable {
 
     /// The maximum duration of the leadership lease that a heartbeat response grants to a broker (`LeadershipLease`).
     public static let leaseMax = Duration.milliseconds(700)
+    /// The maximum time between the voters' confirmation of the controller's leadership and the arrival of a heartbeat
+    /// for which the controller grants a lease.
+    public static let confirmationAgeMax = Duration.milliseconds(500)
     /// The default time that a broker has to reconnect after losing its heartbeat connection. A broker's leadership
     /// lease must expire before this period or `activationGrace` ends.
     public static let connectionGrace = Duration.milliseconds(300)

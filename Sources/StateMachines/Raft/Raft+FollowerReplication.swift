@@ -57,7 +57,7 @@ extension Raft {
         let deadline = now + fetchTimeout
         withFollowerState { follower in
             follower.fetchDeadline = deadline
-            follower.hasFetched = true
+            follower.hasLeaderContact = true
             follower.suspectsLeaderFailure = false
         }
     }

@@ -18,6 +18,7 @@ extension Raft {
             // The request comes from the leader itself, which proves that it is alive again.
             becomeFollower(of: begin.leader, at: address, in: term, now: now, &effects)
         }
+        postponeElection(now: now)
         // The leader is accepted even if the request's voter key does not match this replica.
         let error = matchesLocalVoterKey(begin.voter) ? ErrorCode.none : .invalidVoterKey
         effects.append(
@@ -41,7 +42,7 @@ extension Raft {
             withFollowerState { follower in
                 follower.fetchDeadline = min(follower.fetchDeadline, now + delay)
                 // The leader has resigned, so there is no longer a reason to reject pre-votes.
-                follower.hasFetched = false
+                follower.hasLeaderContact = false
             }
         }
         effects.append(
@@ -77,7 +78,8 @@ extension Raft {
     }
 
     mutating func handleBeginQuorumEpochResponse(
-        _ response: Response.EpochResponse, to begin: Request.BeginEpochRequest, from peer: Peer
+        _ response: Response.EpochResponse, to begin: Request.BeginEpochRequest, from peer: Peer,
+        sentAt: Instant
     ) {
         // INVALID_VOTER_KEY counts as an acknowledgement: a different replica with that id has learned of the leader,
         // and an immediate retry would get the same error.
@@ -85,7 +87,12 @@ extension Raft {
             isLeader
         else { return }
         guard case .replica(let id) = peer else { return }
-        withLeaderState { $0.unacknowledgedVoters.removeAll { $0 == id } }
+        withLeaderState { leader in
+            leader.unacknowledgedVoters.removeAll { $0 == id }
+            if response.error == .none, let voter = begin.voter {
+                leader.confirmations[voter] = sentAt
+            }
+        }
     }
 
     mutating func handleEndQuorumEpochResponse(
@@ -99,7 +106,9 @@ extension Raft {
 
     mutating func sendBeginQuorumEpochRequests(now: Instant, _ effects: inout [Effect]) {
         guard case .leader(let state) = role else { return }
-        for voter in otherVoters where state.unacknowledgedVoters.contains(voter.key.id) {
+        let unconfirmed = unconfirmedVoters(of: state)
+        for voter in otherVoters
+        where state.unacknowledgedVoters.contains(voter.key.id) || unconfirmed.contains(voter.key) {
             let begin = Request.BeginEpochRequest(
                 term: term, leader: configuration.id, voter: voter.key,
                 endpoints: configuration.endpoints)

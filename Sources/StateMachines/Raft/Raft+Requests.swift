@@ -113,7 +113,7 @@ extension Raft {
         case (.vote(let vote), .vote(let response)):
             handleVoteResponse(response, to: vote, from: peer, now: now, &effects)
         case (.beginEpoch(let begin), .beginEpoch(let response)):
-            handleBeginQuorumEpochResponse(response, to: begin, from: peer)
+            handleBeginQuorumEpochResponse(response, to: begin, from: peer, sentAt: inFlight.sentAt)
         case (.endEpoch(let end), .endEpoch(let response)):
             handleEndQuorumEpochResponse(response, to: end, from: peer)
         case (.fetch(let fetch), .fetch(let response)):

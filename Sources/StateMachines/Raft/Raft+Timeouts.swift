@@ -19,6 +19,9 @@ extension Raft {
     var fetchTimeout: Duration { configuration.fetchTimeout + timeoutExtension }
     var requestTimeout: Duration { configuration.requestTimeout + timeoutExtension }
 
+    /// True if slow syncs extend the timeouts. Only further calls of `logSyncTook` can end that extension.
+    public var hasSlowSyncs: Bool { backoff.hasSlowSyncs }
+
     /// Records how long a sync of the log took.
     public mutating func logSyncTook(_ duration: Duration) { backoff.syncCompleted(in: duration) }
 

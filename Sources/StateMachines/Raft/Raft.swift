@@ -28,6 +28,7 @@ public import Model
 ///   when the leader responds that it no longer leads.
 /// - A follower that has received EndQuorumEpoch grants pre-votes.
 /// - A prospective replica that receives BeginQuorumEpoch from its previous leader follows that leader again.
+/// - The leader repeats BeginQuorumEpoch to confirm its leadership, and the request restarts a follower's fetch timeout.
 public struct Raft: Sendable {
     public let configuration: Configuration
     /// The offsets, epochs, snapshots and voter records of the log on disk.
@@ -161,17 +162,6 @@ public struct Raft: Sendable {
     public var roleName: RoleName { role.name }
 
     public var isLeader: Bool { role.name == .leader }
-
-    /// Returns whether this replica is the leader and a majority of voters has fetched within the last three quarters
-    /// of the fetch timeout.
-    public func hasActiveMajority(at now: Instant) -> Bool {
-        guard case .leader(let state) = role else { return false }
-        let since = now - configuration.fetchTimeout * 3 / 4
-        let following = voters.voters.count { voter in
-            voter.key.id == leader || state.progress(of: voter).map { $0.lastFetch > since } == true
-        }
-        return following >= voters.majority
-    }
 
     /// The current term and its leader, if known.
     public var leadership: LeaderAndTerm { LeaderAndTerm(leader: leader, term: term) }

@@ -8,11 +8,10 @@ public import Model
 ///
 /// - *A heartbeat response* grants a lease of `leaseMax`, measured from when the heartbeat was **sent**. A controller
 ///   that responds has not fenced the broker, and waits for the session timeout before it does.
-///   - The controller may have been deposed without knowing it. In that case its voters have had no contact with it for
-///     the quorum fetch timeout. It stops responding after at most `idleMax`, because it waits for a commit that never
-///     completes. Its successor waits `activationGrace` for this broker. `leaseMax` is derived from these times.
+///   - The controller may have been deposed without knowing it. It responds for at most `confirmationAgeMax` after its
+///     voters last confirmed its leadership. These voters elect a successor no sooner than the quorum fetch timeout
+///     after that, and the successor waits `activationGrace` for this broker. `leaseMax` is derived from these times.
 ///   - A controller that resigned is replaced immediately, and its successor waits until all its leases have expired.
-///   - A controller whose disk accepts no writes responds only while a majority fetches from it.
 /// - *The heartbeat connection failed.* If the controller also saw the disconnect, it fences the broker after
 ///   `connectionGrace`. If only the controller saw it, the controller waits until the lease for the last heartbeat that
 ///   it received has expired.
@@ -36,12 +35,12 @@ public struct LeadershipLease: Hashable, Sendable {
         ///
         /// - Parameters:
         ///   - longest: the time after which a controller may assume that every granted lease has expired.
-        ///   - idleMax: how long a controller keeps responding without committing a record.
+        ///   - confirmationAgeMax: how long a controller keeps responding without a confirmation of its leadership.
         public init(
-            longest: Duration, quorumFetchTimeout: Duration, idleMax: Duration,
+            longest: Duration, quorumFetchTimeout: Duration, confirmationAgeMax: Duration,
             heartbeatInterval: Duration, connectionGrace: Duration, activationGrace: Duration
         ) {
-            let successor = quorumFetchTimeout + activationGrace - idleMax
+            let successor = quorumFetchTimeout + activationGrace - confirmationAgeMax
             // A lease shorter than two heartbeat intervals would keep expiring between renewals.
             leaseMax = max(min(longest, successor), heartbeatInterval * 2)
             self.connectionGrace = connectionGrace
@@ -74,12 +73,17 @@ public struct LeadershipLease: Hashable, Sendable {
     private var latency = Duration.zero
     /// The maximum time to wait for the heartbeat response that renews an expired lease.
     public static let renewalWaitMax = Duration.seconds(30)
+    /// The time until which requests wait for the lease during a controller change, or nil unless the broker has
+    /// evidence of such a change.
+    public private(set) var handoverDeadline: Instant?
+    /// The maximum time that requests wait for the lease during one controller change.
+    public static let handoverWaitMax = Duration.seconds(10)
 
     public init(_ timeouts: Timeouts) { self.timeouts = timeouts }
 
     /// Extends the lease after a response to the heartbeat sent at `sentAt` has confirmed that the broker is unfenced.
     public mutating func heartbeatSucceeded(sentAt: Instant) {
-        disconnectedAt = nil
+        (disconnectedAt, handoverDeadline) = (nil, nil)
         granted = max(granted, sentAt + timeouts.leaseMax)
         expiry = granted
     }
@@ -111,11 +115,18 @@ public struct LeadershipLease: Hashable, Sendable {
         shorten(to: granted)
     }
 
+    /// Records evidence that the controller is changing and that this broker is not isolated: the broker has found a new
+    /// controller, or the previous controller has rejected a heartbeat or a connection. The lease is not extended.
+    public mutating func handoverObserved(at now: Instant) {
+        handoverDeadline = handoverDeadline ?? now + Self.handoverWaitMax
+    }
+
     /// Ends the lease immediately, because the broker is fenced or has lost its registration.
     public mutating func revoke() {
         granted = .zero
         expiry = .zero
         renewalDeadline = .zero
+        handoverDeadline = nil
     }
 
     /// Returns true if the lease has not expired at `now`.

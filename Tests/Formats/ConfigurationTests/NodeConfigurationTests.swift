@@ -341,7 +341,7 @@ struct NodeConfigurationTests {
         #expect(node.quorumFetchMaxBytes == 1 << 20)
         #expect(node.snapshotAfterBytes == 20 << 20)
         #expect(node.snapshotInterval == .hours(1))
-        #expect(node.noOpInterval == .milliseconds(500))
+        #expect(node.noOpInterval == .seconds(60))
         #expect(node.heartbeatInterval == .milliseconds(200))
         #expect(node.registrationTimeout == .seconds(60))
         #expect(node.replicaLagTimeMax == .seconds(30))

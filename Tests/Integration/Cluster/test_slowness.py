@@ -156,6 +156,7 @@ class Slowness(unittest.TestCase):
     def test_heartbeats_and_health_probes_are_served_while_the_data_event_loops_are_blocked(self):
         self.prepare(1)
         node = self.nodes[0]
+        node.write_config(metadata_max_idle_interval_ms=500)
         self.cluster.start()
         self.cluster.create_topic("blocked", 64)
         self.slow_down("write", FOREVER_MS)

@@ -10,7 +10,7 @@ struct ScenarioTests {
         ("split_vote", PackageResources.split_vote_txt),
         ("pre_vote_prevents_disruption", PackageResources.pre_vote_prevents_disruption_txt),
         ("check_quorum", PackageResources.check_quorum_txt),
-        ("active_majority", PackageResources.active_majority_txt),
+        ("confirmation", PackageResources.confirmation_txt),
         ("figure_8", PackageResources.figure_8_txt),
         ("divergence", PackageResources.divergence_txt),
         ("resignation", PackageResources.resignation_txt),

@@ -9,11 +9,11 @@ private func ms(_ count: Int64) -> Instant { Instant(nanoseconds: count * 1_000_
 @Suite("LeadershipLease")
 struct LeadershipLeaseTests {
     private func lease(
-        longest: Duration = .seconds(2), idleMax: Duration = .milliseconds(500)
+        longest: Duration = .seconds(2), confirmationAgeMax: Duration = .milliseconds(500)
     ) -> LeadershipLease {
         LeadershipLease(
             LeadershipLease.Timeouts(
-                longest: longest, quorumFetchTimeout: .seconds(1), idleMax: idleMax,
+                longest: longest, quorumFetchTimeout: .seconds(1), confirmationAgeMax: confirmationAgeMax,
                 heartbeatInterval: .milliseconds(200), connectionGrace: .milliseconds(300),
                 activationGrace: .milliseconds(500)))
     }
@@ -49,7 +49,7 @@ struct LeadershipLeaseTests {
         `the leadership lease is shorter if a replaced controller could still respond to heartbeats`()
     {
         // The deposed controller responds for 1.5 s. Its successor is elected after 1 s and fences 0.5 s later.
-        var it = lease(idleMax: .milliseconds(1_500))
+        var it = lease(confirmationAgeMax: .milliseconds(1_500))
         it.heartbeatSucceeded(sentAt: ms(0))
         #expect(it.expiry == ms(400))
     }
@@ -100,6 +100,15 @@ struct LeadershipLeaseTests {
         #expect(it.expiry == ms(2_000))
         it.controllerChanged(at: ms(1_950))
         #expect(it.expiry == ms(2_000))
+    }
+
+    @Test func `a controller change prolongs the wait for the lease once, but not the lease`() {
+        var it = held()
+        it.handoverObserved(at: ms(1_100))
+        it.handoverObserved(at: ms(5_000))
+        #expect(it.handoverDeadline == ms(11_100) && it.expiry == ms(2_000))
+        it.heartbeatSucceeded(sentAt: ms(5_000))
+        #expect(it.handoverDeadline == nil)
     }
 
     @Test func `the leadership lease ends before a new controller can fence the broker`() {

@@ -28,9 +28,9 @@ extension SettingTables {
                 "metadata.log.segment.ms", 604_800_000,
                 "Maximum age of a metadata log segment before it is rolled."),
             .int(
-                "metadata.max.idle.interval.ms", 500, valid: .atLeast(0),
+                "metadata.max.idle.interval.ms", 60_000, valid: .atLeast(0),
                 "How often an idle quorum leader writes a no-op record to keep lag measurable, "
-                    + "or 0 to disable."),
+                    + "or 0 to disable. Kafka's default is 500."),
             .long(
                 "metadata.max.retention.bytes", 104_857_600,
                 "Maximum combined size of the metadata log and its snapshots."

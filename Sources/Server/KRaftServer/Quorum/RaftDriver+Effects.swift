@@ -47,9 +47,22 @@ extension RaftDriver {
     /// Writes `quorum-state` and suspends the driver until the file is durable, because a vote must be persisted before
     /// it is sent (Raft §5).
     private func persist(_ state: ElectionState) {
+        suspend()
+        writeQuorumState(state) { driver, failure, duration in
+            if let failure { return driver.fail("\(failure)") }
+            driver.raft.persistTook(duration)
+            driver.scheduleSyncProbe()
+            driver.resume()
+        }
+    }
+
+    /// Writes `quorum-state` on the flusher thread. `completion` receives the error, if any, and the duration.
+    func writeQuorumState(
+        _ state: ElectionState,
+        _ completion: @escaping @Sendable (RaftDriver, LogError?, Duration) -> Void
+    ) {
         let text = state.encoded(
             dataVersion: raft.log.voters.kraftVersion, voters: raft.voters.voters.map(\.key.id))
-        suspend()
         let began = loop.now
         let (files, reserve) = (store.files, store.reserve)
         let bound = LoopBound(self, on: loop)
@@ -69,14 +82,7 @@ extension RaftDriver {
                 failure = error
             }
             let outcome = failure
-            bound.post { driver in
-                if let outcome {
-                    driver.fail("\(outcome)")
-                } else {
-                    driver.raft.persistTook(driver.loop.now - began)
-                    driver.resume()
-                }
-            }
+            bound.post { completion($0, outcome, $0.loop.now - began) }
         }
     }
 

@@ -49,6 +49,7 @@ package final class RaftDriver {
     var isSettingAside = false
     private var isSyncing = false
     private var isSyncArmed = false
+    var syncProbeTimer: TimerID?
     private(set) var isStopped = false
     private var isDelivering = false
 
@@ -65,6 +66,7 @@ package final class RaftDriver {
     var knownLogOrigin: UInt32?
     var replies: [Raft.RequestToken: (Raft.Response, SharedBytes) -> Void] = [:]
     private var nextToken: UInt64 = 0
+    var confirmationWaiters: [ConfirmationWaiter] = []
 
     /// The offset below which all records have been delivered to the listener.
     private(set) var deliveredEnd: Offset = .zero
@@ -173,6 +175,7 @@ package final class RaftDriver {
         if !query({ $0.log.isDurable }) { scheduleSync() }
         deliverCommitted()
         notifyIfActive()
+        completeConfirmations()
         query { metrics.update($0, at: loop.now) }
         if let body = handedOver, raft.hasHandedOver {
             handedOver = nil
@@ -247,6 +250,7 @@ package final class RaftDriver {
             return
         }
         raft.logSyncTook(loop.now - began)
+        scheduleSyncProbe()
         store.log.flushCompleted(ticket)
         // Queue the event instead of using `handleFirst`, because an effect that waits for the disk must finish first.
         events.insert({ raft, now, effects in raft.synced(mark, now: now, &effects) }, at: 0)

@@ -37,15 +37,8 @@ package final class ControllerDriver {
     /// The error of the last operation whose records failed the controller's validation and were not appended.
     package private(set) var lastValidationError: ControllerError?
     private var term: Term?
-    /// True if the last append to the metadata log failed, typically because the disk is full.
-    private var isUnwritable = false
     /// The time at which this node became the quorum leader. Reset to nil once the controller is active.
     private var electedAt: Instant?
-    /// The time of the last append in this term. The first append is the LeaderChange record of the election.
-    private var lastAppendAt = Instant.zero
-    /// True if the controller confirms its leadership on demand, because periodic no-op records are too rare to reveal
-    /// that it was deposed. Raft's check-quorum is no substitute, because its timeout backs off (decision 0077).
-    package var confirmsLeadershipOnDemand = false
     private var deferred = DeferredResponseQueue()
     private var deadlineTimer: (id: TimerID, at: Instant)?
     private var deferredTimer: (id: TimerID, at: Instant)?
@@ -116,8 +109,6 @@ extension ControllerDriver {
     package func leadershipActive(in term: Term, after predecessor: PreviousLeaderExit? = nil) {
         guard !controller.isActive else { return }
         self.term = term
-        isUnwritable = false
-        lastAppendAt = electedAt ?? loop.now
         let first = controller.becomeActive(term: term, now: loop.now, bootstrap: bootstrap)
         log.info("controllerActive", ["term": term.rawValue, "firstRecords": first.count])
         metrics.activityChanged(controller)
@@ -132,8 +123,9 @@ extension ControllerDriver {
         switch predecessor {
         case .steppedDown(let instant): controller.previousControllerResigned(at: instant)
         case .lost(let leader) where !leader.hasExited:
-            // A running predecessor grants leases until its next no-op record fails to commit (decision 0014).
-            controller.previousControllerResigned(at: loop.now + .milliseconds(500))
+            // A running predecessor grants leases until its last confirmation is too old (decision 0014).
+            controller.previousControllerResigned(
+                at: loop.now + ControllerSettings.confirmationAgeMax)
         case .lost(let leader):
             log.info("predecessorLost", ["broker": leader.id.rawValue])
             controller.previousControllerLost(leader.id, since: leader.since, now: loop.now)
@@ -182,12 +174,7 @@ extension ControllerDriver {
         guard let term,
             let last = records?.append(validated.records, versions: versions, in: term),
             controller.isActive, self.term == term
-        else {
-            isUnwritable = true
-            throw Self.notController
-        }
-        isUnwritable = false
-        lastAppendAt = loop.now
+        else { throw Self.notController }
         controller.applyAppendedRecords(
             validated,
             endingAt: MetadataPosition(lastOffset: last, term: term, timestamp: loop.wallTime),
@@ -257,41 +244,38 @@ extension ControllerDriver {
         }
     }
 
-    /// Handles a broker heartbeat. The broker's session is suspended while the response waits for a commit.
+    /// Handles a broker heartbeat. The broker's session is suspended while the response waits for a commit or for the
+    /// confirmation of the leadership.
     package func heartbeat(
-        _ heartbeatRequest: BrokerHeartbeat,
+        _ request: BrokerHeartbeat,
         completion: @escaping (Result<BrokerHeartbeatReply, ControllerError>) -> Void
     ) {
-        let needsNoOp = mustConfirmLeadership
+        let (arrival, term) = (loop.clock, term)
         var isComplete = false
         var isDelayed = false
-        execute { controller, now throws(ControllerError) in
-            let result = try controller.heartbeat(heartbeatRequest, now: now)
-            guard needsNoOp, result.records.isEmpty else { return result }
-            return ControllerResult([.noOp(NoOpRecord())], result.response)
-        } completion: { [weak self] outcome in
+        let respond = { [weak self] (outcome: Result<BrokerHeartbeatReply, ControllerError>) in
             isComplete = true
-            if isDelayed, let self {
-                self.controller.delayedHeartbeatResponseSent(
-                    to: heartbeatRequest.broker, now: self.loop.now)
-                self.scheduleDeadline()
+            if isDelayed, let self, self.term == term {
+                controller.delayedHeartbeatResponseSent(to: request.broker, now: loop.now)
+                scheduleDeadline()
             }
             completion(outcome)
         }
+        execute { controller, now throws(ControllerError) in
+            try controller.heartbeat(request, now: now)
+        } completion: { [records] outcome in
+            guard case .success(let reply) = outcome, !reply.isFenced else {
+                return respond(outcome)
+            }
+            guard let term, let records else { return respond(.failure(Self.notController)) }
+            // The response grants a lease, which a deposed controller must not do (decision 0010).
+            records.confirmLeadership(
+                in: term, since: arrival - ControllerSettings.confirmationAgeMax
+            ) { respond($0 ? outcome : .failure(Self.notController)) }
+        }
         guard !isComplete else { return }
         isDelayed = true
-        controller.heartbeatResponseDelayed(to: heartbeatRequest.broker)
-    }
-
-    /// True if the controller must commit a no-op record before it sends a heartbeat response, which grants a lease.
-    ///
-    /// A commit proves the leadership only for the time of the append. A process that was paused can learn of the
-    /// commit much later, and can handle a heartbeat before its no-op timer expires (decision 0010).
-    private var mustConfirmLeadership: Bool {
-        guard controller.lastPendingOffset == nil else { return false }
-        if confirmsLeadershipOnDemand { return records?.hasMajorityContact != true }
-        guard !isUnwritable, let interval = controller.settings.noOpInterval else { return false }
-        return loop.now - lastAppendAt > interval
+        controller.heartbeatResponseDelayed(to: request.broker)
     }
 
     /// The offset that the next appended record will get.
@@ -321,13 +305,7 @@ extension ControllerDriver {
     private func complete(
         after commitTimeout: Duration, _ respond: @escaping (ControllerError?) -> Void
     ) {
-        guard let offset = controller.lastPendingOffset else {
-            // A deposed controller normally finds out when its no-op record fails to commit. If it cannot write one, it
-            // must reject heartbeats, or its responses would keep extending broker leases (decision 0010).
-            let mayBeDeposed = isUnwritable && records?.hasMajorityContact != true
-            respond(mayBeDeposed ? Self.notController : nil)
-            return
-        }
+        guard let offset = controller.lastPendingOffset else { return respond(nil) }
         deferResponse(until: offset, commitTimeout: commitTimeout, respond)
     }
 

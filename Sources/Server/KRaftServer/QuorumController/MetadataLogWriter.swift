@@ -11,8 +11,9 @@ package protocol MetadataLogWriter: AnyObject {
     /// The voters and `kraft.version`, which metadata records do not contain.
     var quorumMembership: QuorumMembership { get }
 
-    /// True if this leader has recently had contact with a majority of the voters.
-    var hasMajorityContact: Bool { get }
+    /// Calls `completion` with true once a majority of the voters has confirmed that this node led `term` at `time` or
+    /// later. Calls it with false if the leadership ends first.
+    func confirmLeadership(in term: Term, since time: Instant, _ completion: @escaping (Bool) -> Void)
 
     /// Appends control records with the new `kraft.version` and the voter set. Returns the offset of the last record.
     func raiseKRaftVersion(to level: Int16) -> Result<Offset, ControllerError>

@@ -16,8 +16,6 @@ extension RaftDriver: MetadataLogWriter {
                 .map { $0.message ?? $0.error.name })
     }
 
-    package var hasMajorityContact: Bool { raft.hasActiveMajority(at: loop.now) }
-
     package func raiseKRaftVersion(to level: Int16) -> Result<Offset, ControllerError> {
         guard !isSuspended, !isStopped else { return .failure(ControllerDriver.notController) }
         precondition(!isRunning, "the listener must not append while effects are running")

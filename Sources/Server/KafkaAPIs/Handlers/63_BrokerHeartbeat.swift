@@ -3,6 +3,7 @@ internal import Controller
 internal import KRaftServer
 internal import Metadata
 internal import Model
+internal import Wire
 internal import WireMessages
 
 /// The handler for BrokerHeartbeat (v0 to v2), with which a broker renews its session with the active controller
@@ -26,6 +27,9 @@ enum BrokerHeartbeatHandler {
             in: request.unknownTaggedFields)
         let report = PeerReachabilityReport(in: request.unknownTaggedFields)
         heartbeat.peers = report?.peers ?? [:]
+        heartbeat.requestsCommit = request.unknownTaggedFields.contains {
+            $0.tag == CommitRequest.field.tag
+        }
         driver.heartbeat(heartbeat) { [unowned driver] outcome in
             var response = BrokerHeartbeatResponse()
             switch outcome {

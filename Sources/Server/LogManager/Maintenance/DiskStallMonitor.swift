@@ -62,7 +62,8 @@ package final class DiskStallMonitor {
         }
     }
 
-    private func check() {
+    /// Checks all directories now, and calls `checked`.
+    package func check() {
         for index in directories.indices { update(&directories[index]) }
         let stalled = directories.filter { $0.stalledSince != nil }
         gauge.set(Int64(stalled.count))

@@ -201,10 +201,17 @@ public final class Node: Sendable {
 public final class SharedLeaseExpiry: Sendable {
     private let expiry = Atomic<Int64>(0)
     private let renewalDeadline = Atomic<Int64>(0)
+    private let handoverDeadline = Atomic<Int64>(0)
 
     public func set(_ lease: LeadershipLease) {
         expiry.store(lease.expiry.nanoseconds, ordering: .releasing)
         renewalDeadline.store(lease.renewalDeadline.nanoseconds, ordering: .releasing)
+        handoverDeadline.store(lease.handoverDeadline?.nanoseconds ?? 0, ordering: .releasing)
+    }
+
+    /// Returns true if the broker expects its next lease from a new controller (`LeadershipLease.handoverDeadline`).
+    public func awaitsNewController(at now: Instant) -> Bool {
+        now.nanoseconds < handoverDeadline.load(ordering: .acquiring)
     }
 
     /// Returns true if the broker's lease is valid, or if a renewal from a slow controller is not overdue yet. The

@@ -14,7 +14,7 @@ extension ShardContext {
     ///
     /// The lease must cover the time of this call, not the time of the response. A heartbeat sent after this call
     /// proves that the broker was not replaced before it, however late the response arrives (like Raft's ReadIndex).
-    /// The wait is longer while the controller responds slowly.
+    /// The wait is longer while the controller responds slowly, and while the controller changes.
     public func whenLeased(
         unless isCancelled: @escaping () -> Bool, _ body: @escaping (_ isLeased: Bool) -> Void
     ) {
@@ -27,7 +27,7 @@ extension ShardContext {
     ) {
         guard !isCancelled() else { return body(false) }
         guard !node.lease.isHeld(at: start) else { return body(true) }
-        let isSlow = node.lease.isRenewing(at: loop.now)
+        let isSlow = node.lease.isRenewing(at: loop.now) || node.lease.awaitsNewController(at: loop.now)
         let end = start + (isSlow ? LeadershipLease.renewalWaitMax : Self.leaseWaitMax)
         guard loop.now < end else { return body(false) }
         loop.scheduleTimer(at: min(loop.now + Self.leasePollInterval, end)) {

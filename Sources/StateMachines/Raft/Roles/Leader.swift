@@ -20,6 +20,10 @@ struct Leader: Equatable, Sendable {
     var beginDeadline: Instant
     /// The voters that still need a BeginQuorumEpoch request.
     var unacknowledgedVoters: [BrokerID]
+    /// For each voter, the time at which this leader sent the latest BeginQuorumEpoch that the voter accepted.
+    var confirmations: [ReplicaKey: Instant] = [:]
+    /// The time of the latest call of `Raft.requestConfirmation`.
+    var confirmationRequestedAt: Instant?
     var delayedFetches: [DelayedFetch] = []
     /// The voter set change in progress. Only one is allowed at a time.
     var change: VoterChange?

@@ -87,8 +87,9 @@ struct Follower: Equatable, Sendable {
     var voted: ReplicaKey?
     /// When the fetch timeout expires and a voter starts a pre-vote.
     var fetchDeadline: Instant
-    /// Whether a Fetch from this leader has succeeded. The follower grants pre-votes only while this is false.
-    var hasFetched = false
+    /// Whether a Fetch from this leader has succeeded, or this leader's BeginQuorumEpoch has arrived. The follower
+    /// grants pre-votes only while this is false.
+    var hasLeaderContact = false
     /// Whether the connection to the leader was lost and no response has arrived since. If so, the next Fetch requests
     /// an immediate response.
     var suspectsLeaderFailure = false

@@ -34,6 +34,9 @@ struct TimeoutBackoff: Equatable, Sendable {
         return min(max(measured, backoff), Self.extensionMax)
     }
 
+    /// True if the latency of recent syncs extends the timeouts.
+    var hasSlowSyncs: Bool { syncs.estimate > Self.toleratedLatency }
+
     mutating func syncCompleted(in duration: Duration) { syncs.record(duration) }
 
     /// Adds a fetch latency sample. `delay` is the time by which the fetch exceeded the leader's maximum wait. Once a

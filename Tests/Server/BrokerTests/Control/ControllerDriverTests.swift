@@ -16,12 +16,10 @@ struct ControllerDriverTests {
     private let log = MemoryRecordLog()
     private let driver: ControllerDriver
 
-    init() { self.init(noOpInterval: nil) }
-
-    private init(noOpInterval: Duration?) {
+    init() {
         var settings = ControllerSettings(
             nodeID: BrokerID(1), clusterID: "cluster", broker: BrokerSettings())
-        settings.noOpInterval = noOpInterval
+        settings.noOpInterval = nil
         driver = ControllerDriver(
             settings, bootstrap: BootstrapRecords.standard, loop: loop,
             logging: Logging(level: .error, clock: { Timestamp(0) }, sink: { _ in }),
@@ -38,6 +36,7 @@ struct ControllerDriverTests {
     private func loseLeadership() {
         log.leadingTerm = nil
         log.truncate()
+        log.completeConfirmations()
         driver.leadershipChanged(to: BrokerID(2), in: Term(9))
     }
 
@@ -96,60 +95,43 @@ struct ControllerDriverTests {
         CreateTopicsHandler.handle(request, version: 7, driver, completion: completion)
     }
 
-    @Test
-    func `a controller that cannot append and has lost its quorum majority rejects heartbeats`()
-        throws
-    {
+    @Test(arguments: [(400, false), (600, true)])
+    func `a heartbeat response waits for the voters if their last confirmation is too old`(
+        ageMs: Int, waits: Bool
+    ) throws {
         lead()
         log.commit(to: driver)
         let epoch = try start(5)
-        log.leadingTerm = nil
-        createTopic("a") { _ in }
-        var errors: [ErrorCode] = []
-        for isFollowed in [true, false] {
-            log.hasMajorityContact = isFollowed
-            heartbeat(5, epoch: epoch) { errors.append($0.errorCode) }
-        }
-        #expect(errors == [.none, .notController])
-    }
-
-    /// Sends a heartbeat of broker 5, commits the log, and returns whether the response waited for that commit.
-    private func heartbeatWaitsForCommit(epoch: Int64) -> Bool {
+        let end = log.logEndOffset
+        log.confirmedAt = loop.now
+        loop.pause(for: .milliseconds(ageMs))
         var errors: [ErrorCode] = []
         heartbeat(5, epoch: epoch) { errors.append($0.errorCode) }
-        let hasWaited = errors.isEmpty
+        #expect(errors.isEmpty == waits)
+        log.confirmedAt = loop.now
+        #expect(errors == [.none] && log.logEndOffset == end)
+    }
+
+    @Test func `a deposed controller rejects the heartbeats that wait for a confirmation`() throws {
+        lead()
         log.commit(to: driver)
-        #expect(errors == [.none])
-        return hasWaited
+        let epoch = try start(5)
+        log.confirmedAt = loop.now - .seconds(1)
+        var errors: [ErrorCode] = []
+        heartbeat(5, epoch: epoch) { errors.append($0.errorCode) }
+        loseLeadership()
+        #expect(errors == [.notController])
     }
 
-    @Test(arguments: [(100, false), (4_000, true)])
-    func `a heartbeat response after a late activation waits for a commit`(
-        delayMs: Int, waits: Bool
-    ) throws {
-        let test = Self(noOpInterval: .milliseconds(500))
-        test.lead()
-        test.log.commit(to: test.driver)
-        let epoch = try test.start(5)
-        test.loseLeadership()
-        test.log.leadingTerm = Term(10)
-        test.driver.leadershipChanged(to: BrokerID(1), in: Term(10))
-        test.loop.pause(for: .milliseconds(delayMs))
-        test.driver.leadershipActive(in: Term(10))
-        #expect(test.heartbeatWaitsForCommit(epoch: epoch) == waits)
-        #expect(!test.heartbeatWaitsForCommit(epoch: epoch))
-    }
-
-    @Test(arguments: [(100, false), (4_000, true)])
-    func `a heartbeat response waits for a commit if the no-op record is overdue`(
-        pauseMs: Int, waits: Bool
-    ) throws {
-        let test = Self(noOpInterval: .milliseconds(500))
-        test.lead()
-        test.log.commit(to: test.driver)
-        let epoch = try test.start(5)
-        test.loop.pause(for: .milliseconds(pauseMs))
-        #expect(test.heartbeatWaitsForCommit(epoch: epoch) == waits)
+    @Test func `a broker is not fenced while its heartbeat waits for a confirmation`() throws {
+        lead()
+        log.commit(to: driver)
+        let epoch = try start(5)
+        log.confirmedAt = loop.now - .seconds(1)
+        heartbeat(5, epoch: epoch) { _ in }
+        loop.advance(.seconds(5))
+        log.commit(to: driver)
+        #expect(driver.image.broker(BrokerID(5))?.isFenced == false)
     }
 
     @Test func `the controller responds only after the records are committed`() throws {

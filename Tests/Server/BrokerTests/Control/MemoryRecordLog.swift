@@ -12,7 +12,27 @@ final class MemoryRecordLog: MetadataLogWriter {
     private var batches: [(records: [MetadataRecord], position: MetadataPosition)] = []
     private var deliveredCount = 0
     var leadingTerm: Term?
-    var hasMajorityContact = true
+    /// The time for which the voters have confirmed the leadership.
+    var confirmedAt = Instant.distantFuture {
+        didSet { completeConfirmations() }
+    }
+    private var confirmations: [(term: Term, since: Instant, completion: (Bool) -> Void)] = []
+
+    func confirmLeadership(in term: Term, since time: Instant, _ completion: @escaping (Bool) -> Void) {
+        confirmations.append((term, time, completion))
+        completeConfirmations()
+    }
+
+    func completeConfirmations() {
+        for waiter in exchange(&confirmations, with: []) {
+            if waiter.term != leadingTerm || confirmedAt >= waiter.since {
+                waiter.completion(waiter.term == leadingTerm)
+            } else {
+                confirmations.append(waiter)
+            }
+        }
+    }
+
     func raiseKRaftVersion(to level: Int16) -> Result<Offset, ControllerError> {
         .failure(ControllerError(.invalidUpdateVersion, "this log has no voters"))
     }

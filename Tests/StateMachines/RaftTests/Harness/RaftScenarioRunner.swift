@@ -66,9 +66,11 @@ struct RaftScenarioRunner {
         case "pass": pass(.milliseconds(numbers[0]))
         case "timer": timer(of: node, after: .milliseconds(numbers[1]))
         case "state": describeAll()
-        case "followed":
-            let isFollowed = cluster.nodes[node].raft?.hasActiveMajority(at: cluster.now) == true
-            cluster.transcript.append("\(node + 1) is \(isFollowed ? "" : "not ")followed")
+        case "confirm": cluster.apply(node) { $0.requestConfirmation(now: $1, &$2) }
+        case "confirmed":
+            let age = cluster.nodes[node].raft?.confirmedAt.map { cluster.now - min($0, cluster.now) }
+            let text = age.map { "was confirmed \($0.inMilliseconds) ms ago" } ?? "is not confirmed"
+            cluster.transcript.append("\(node + 1) \(text)")
         case "voters-known":
             for node in cluster.nodes {
                 let known = node.raft.map { "\($0.voters.voters.map(\.key.id.rawValue))" } ?? "-"
