@@ -134,6 +134,7 @@ enum ServerStart {
         let tieredStorage = try TieredStorageSetup(configuration)
         try checkCompatibility(configuration, transport, log: logging.log("storage"))
         let metadataLoop = try EpollLoop(name: "metadata")
+        let quorumLoop = try EpollLoop(name: "quorum")
         let dataLoops = try makeDataLoops(configuration, memory)
         let controllerLoop = try configuration.isController ? EpollLoop(name: "controller") : nil
         let servesHTTP = configuration.httpListener != nil || configuration.metricsListener != nil
@@ -160,7 +161,8 @@ enum ServerStart {
             metadataLoop.stop()
         }
         let server = try BrokerServer.start(
-            configuration, world: world, logging: logging, metrics: metrics, memory: memory,
+            configuration, world: world, quorumLoop: quorumLoop, logging: logging, metrics: metrics,
+            memory: memory,
             processStats: { processStats(since: startTime) },
             resolveVariables: { (properties) throws(ConfigError) in
                 try ConfigVariableResolver.resolve(properties)
@@ -177,7 +179,7 @@ enum ServerStart {
         try Signals.watch([.terminate, .interrupt, .hangUp]) { _ in
             child.supervisor.prepareToStop { server.stop { end(0) } }
         }
-        for loop in dataLoops + [metadataLoop] { try loop.start() }
+        for loop in dataLoops + [metadataLoop, quorumLoop] { try loop.start() }
         try controllerLoop?.start()
         try httpLoop?.start()
         metadataLoop.join()

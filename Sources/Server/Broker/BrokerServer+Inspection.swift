@@ -134,9 +134,9 @@ public struct ShardStatus: Sendable {
 
 /// Read access to internal state for external invariant checkers, such as the simulator.
 extension BrokerServer {
-    /// This node's view of the quorum. Use only on the metadata loop.
+    /// This node's view of the quorum. Use only on the quorum loop.
     public var quorumStatus: NodeQuorumStatus {
-        cluster.take().quorum.query { raft in
+        quorum.driver.take().query { raft in
             let election = raft.electionState
             return NodeQuorumStatus(
                 term: raft.term, isLeader: raft.isLeader, highWatermark: raft.highWatermark,
@@ -146,9 +146,9 @@ extension BrokerServer {
         }
     }
 
-    /// The current voters. Use only on the metadata loop.
+    /// The current voters. Use only on the quorum loop.
     public var quorumVoters: [ReplicaKey] {
-        cluster.take().quorum.raft.voters.voters.map(\.key)
+        quorum.driver.take().raft.voters.voters.map(\.key)
     }
 
     /// The latest published metadata image, which contains only committed records. Use only on the metadata loop.
@@ -195,7 +195,7 @@ extension BrokerServer {
             shard.processEnded()
         } else if let listenerShard, listenerShard.loop === loop {
             listenerShard.take().disconnectFromCluster()
-        } else {
+        } else if cluster.loop === loop {
             let link = cluster.take()
             link.failed = nil
             link.checkpointsRequested = nil

@@ -29,6 +29,7 @@ public final class BrokerServer: Sendable {
     /// A shard without partitions on `NodeEnvironment.controllerListenerLoop`, which serves the controller listeners.
     let listenerShard: LoopBound<Shard>?
     let cluster: LoopBound<ControlPlane>
+    let quorum: QuorumAccess
     let logMaintenance: LoopBound<LogMaintenanceScheduler>
     private let setAsideMonitor: SetAsideMonitor
     private let diskSpaceMonitor: DiskSpaceMonitor
@@ -57,6 +58,7 @@ public final class BrokerServer: Sendable {
     /// Starts a node.
     ///
     /// - Parameters:
+    ///   - quorumLoop: The loop for Raft and the broker's heartbeats. No other component may use this loop.
     ///   - memory: The division of the process's memory limit into budgets.
     ///   - processStats: Returns operating system statistics of the process for `/metrics`, or nil if unavailable.
     ///   - resolveVariables: Replaces the config provider variables in dynamic configs.
@@ -67,7 +69,8 @@ public final class BrokerServer: Sendable {
     ///   - serving: Called once, on the metadata loop, when the node starts to serve.
     ///   - failed: Called with a message after a fatal error. The caller should print it and exit.
     public static func start(
-        _ configuration: NodeConfiguration, world: NodeEnvironment, logging: Logging,
+        _ configuration: NodeConfiguration, world: NodeEnvironment, quorumLoop: any EventLoop,
+        logging: Logging,
         metrics: Metrics, memory: MemoryPlan = .unlimited,
         processStats: @escaping @Sendable () -> ProcessStats? = { nil },
         resolveVariables: @escaping PropertyResolver = { $0 },
@@ -90,12 +93,13 @@ public final class BrokerServer: Sendable {
         if let loadError = node.authConfig.loadError { throw StartError(loadError) }
         let remoteLogs = tieredStorage.map { RemoteLogService($0, node: node) }
         return try BrokerServer(
-            node, checked, startHTTPServer, (remoteLogs, mirroring), serving: serving,
+            node, checked, quorumLoop, startHTTPServer, (remoteLogs, mirroring), serving: serving,
             failed: failed)
     }
 
     private init(
-        _ node: Node, _ checked: ValidatedLogDirectories, _ startHTTPServer: HTTPServerStarter?,
+        _ node: Node, _ checked: ValidatedLogDirectories, _ quorumLoop: any EventLoop,
+        _ startHTTPServer: HTTPServerStarter?,
         _ backends: (remoteLogs: RemoteLogService?, mirroring: ClusterMirrorBackend?),
         serving: @escaping @Sendable () -> Void,
         failed: @escaping @Sendable (String) -> Void
@@ -136,7 +140,7 @@ public final class BrokerServer: Sendable {
                 checked, world: node.world, log: node.logging.log("storage"))
             controlPlane = try Self.makeControlPlane(
                 node, storage, group, listening.map { LoopBound($0, on: $0.context.loop) },
-                brokerStorage, socketServer)
+                brokerStorage, socketServer, quorumLoop)
         } catch {
             socketServer.stop()
             metricsListener?.close()
@@ -146,7 +150,9 @@ public final class BrokerServer: Sendable {
         self.metricsListener = metricsListener
         self.dedicatedMetricsListener = dedicatedMetricsListener
         controlPlane.publisher.dynamicConfigs.listeners = socketServer
-        cluster = LoopBound(controlPlane, on: node.world.metadataLoop)
+        (cluster, quorum) = (
+            LoopBound(controlPlane, on: controlPlane.loop), controlPlane.quorumAccess
+        )
         logMaintenance = LoopBound(
             LogMaintenanceScheduler(
                 node: node, shards: group.logOwners, directories: checked.replicaDirectories),
@@ -163,17 +169,18 @@ public final class BrokerServer: Sendable {
     ) {
         let (node, shards, cluster, logMaintenance) = (node, shards, cluster, logMaintenance)
         for shard in shards {
-            shard.post { [remoteLogs, mirroring] shard in
+            shard.post { [remoteLogs, mirroring, quorum] shard in
                 let replicas = shard.replicaManager
                 replicas.remoteLogs = remoteLogs.map { RemoteLogManager(replicas, service: $0) }
                 shard.mirrorManager.backend = mirroring
                 shard.connect(to: group)
-                shard.connect(to: cluster, as: controlPlane)
+                shard.connect(to: cluster, as: controlPlane, quorum: quorum)
                 shard.start()
                 shard.startCleanerAndScrubber()
             }
         }
-        listenerShard?.post { $0.connect(to: cluster, as: controlPlane) }
+        listenerShard?.post { [quorum] in $0.connect(to: cluster, as: controlPlane, quorum: quorum)
+        }
         let loading = StartupLogLoader(
             node: node, shards: group.logReceivers, directories: directories,
             now: node.world.dataLoops[0].wallTime
@@ -237,7 +244,7 @@ public final class BrokerServer: Sendable {
     private static func makeControlPlane(
         _ node: Node, _ storage: NodeStorage, _ group: ShardGroup,
         _ listenerShard: LoopBound<any MetadataListener>?, _ brokerStorage: BrokerStorage,
-        _ socketServer: SocketServer
+        _ socketServer: SocketServer, _ quorumLoop: any EventLoop
     ) throws(StartError) -> ControlPlane {
         let shards = group.metadataListeners
         let configuration = node.boundConfiguration
@@ -249,7 +256,7 @@ public final class BrokerServer: Sendable {
                 flusher: node.world.fileSystem.makeFlusher(for: store.logDirectory),
                 configuration: .init(
                     configuration, clusterID: storage.clusterID, storage.metadataID),
-                seed: node.world.entropy.next())
+                loop: quorumLoop, seed: node.world.entropy.next())
         } catch {
             throw StartError(error.description)
         }
@@ -268,7 +275,7 @@ public final class BrokerServer: Sendable {
             for shard in shards { shard.post { $0.credentialsChanged(credentials) } }
             listenerShard?.post { $0.credentialsChanged(credentials) }
         }
-        let controller = configuration.isController ? makeController(node, quorum, storage) : nil
+        let controller = configuration.isController ? makeController(node, storage) : nil
         var registration: BrokerLifecycleManager.Registration?
         if configuration.isBroker {
             let isDurable = configuration.settings.flag("log.flush.before.ack")
@@ -298,7 +305,7 @@ public final class BrokerServer: Sendable {
     }
 
     private static func makeController(
-        _ node: Node, _ quorum: RaftDriver, _ storage: NodeStorage
+        _ node: Node, _ storage: NodeStorage
     ) -> ControllerDriver {
         let configuration = node.configuration
         var settings = ControllerSettings(
@@ -313,11 +320,9 @@ public final class BrokerServer: Sendable {
         settings.balanceInterval = isBalancing ? .seconds(intervalSeconds) : nil
         settings.uncleanInterval = .milliseconds(
             configuration.settings.int("unclean.leader.election.interval.ms"))
-        let driver = ControllerDriver(
+        return ControllerDriver(
             settings, bootstrap: storage.bootstrap, loop: node.world.metadataLoop,
             logging: node.logging, metrics: node.metrics, seed: node.world.entropy.next())
-        driver.records = quorum
-        return driver
     }
 
     /// Starts the metrics listener. If the default address is in use or the HTTP library is missing, the node logs a
@@ -368,7 +373,7 @@ public final class BrokerServer: Sendable {
         setAsideMonitor.stop()
         node.log.info("stopping", ["node": node.configuration.nodeID.rawValue])
         cluster.post { [remoteLogs, diskSpaceMonitor] controlPlane in
-            let epoch = controlPlane.lifecycle?.epoch ?? .none
+            let epoch = controlPlane.brokerEpoch
             controlPlane.shutDown {
                 remoteLogs?.close()
                 socketServer.stop()

@@ -2,7 +2,7 @@ internal import Bytes
 internal import Configuration
 internal import Controller
 internal import LogManager
-package import Model
+internal import Model
 internal import Ports
 internal import Replication
 internal import ServerCore
@@ -11,7 +11,7 @@ internal import Wire
 internal import WireMessages
 
 /// The manager of the broker's cluster membership, like Kafka's `BrokerLifecycleManager`. The broker registers, sends
-/// heartbeats, is unfenced once it has caught up, and performs a controlled shutdown. Confined to the metadata loop.
+/// heartbeats, is unfenced once it has caught up, and performs a controlled shutdown. Confined to the quorum loop.
 ///
 ///     starting ── registered ─▶ recovery ── unfenced ─▶ running ── shutdown ▶ pendingControlledShutdown
 ///        ▲                         │                        │                       │ may stop
@@ -45,25 +45,24 @@ package final class BrokerLifecycleManager {
     private let channel: ControllerChannel
     private let logEnds: LogEndCollector
     private var idConflicts: BrokerIDConflictMonitor
-    package private(set) var epoch = BrokerEpoch.none
-    /// Returns the metadata offset that all loops have applied.
-    var appliedOffset: () -> Offset = { .none }
+    private var epoch = BrokerEpoch.none
+    private var metadata = MetadataProgress()
+    /// True while the metadata loop is hung. The broker then sends no heartbeats, so that the controller fences it.
+    var isSuspended = false
     /// Returns the reason why the quorum has no leader, if known.
     var quorumFailureCause: () -> String? = { nil }
-    /// Returns the results of this broker's attempts to connect to other brokers.
-    var peerReachability: () -> [BrokerID: PeerReachability] = { [:] }
+    /// The results of this broker's attempts to connect to other brokers.
+    var peerReachability: [BrokerID: PeerReachability] = [:]
     private lazy var healthMonitor = HeartbeatHealthMonitor(node: node)
     /// The log directories that have failed since startup.
     var offlineDirectories: [DirectoryID] = []
-    /// Returns the cordoned log directories, or nil if `metadata.version` does not support them (KIP-1066).
-    var cordonedDirectories: () -> [DirectoryID]? = { nil }
     /// The cordoned log directories in the last heartbeat.
     private var sentCordonedDirectories: [DirectoryID]?
     /// Called with the new broker epoch. The callee must persist it and call `registrationPersisted` before the broker
     /// can be unfenced.
     var registered: ((BrokerEpoch) -> Void)?
-    /// Returns true if every shard has applied a metadata image in which this broker is unfenced.
-    var isUnfencedOnAllShards: () -> Bool = { false }
+    /// Called when the controller no longer accepts the broker epoch.
+    var registrationLost: (() -> Void)?
     /// Called once, when both a heartbeat response and the shards' metadata show that this broker is unfenced.
     var readyToServe: (() -> Void)?
     /// Called when the controlled shutdown has finished and the process may stop.
@@ -100,12 +99,15 @@ package final class BrokerLifecycleManager {
         didSet { node.lease.set(lease) }
     }
 
-    init(registration: Registration, node: Node, shards: [LoopBound<any MetadataListener>]) {
+    init(
+        registration: Registration, node: Node, shards: [LoopBound<any MetadataListener>],
+        loop: any EventLoop
+    ) {
         self.registration = registration
-        logEnds = LogEndCollector(node: node, shards: shards)
+        logEnds = LogEndCollector(node: node, shards: shards, loop: loop)
         idConflicts = BrokerIDConflictMonitor(processID: registration.incarnationID, node: node)
         self.node = node
-        loop = node.world.metadataLoop
+        self.loop = loop
         lease = LeadershipLease(node.configuration.leaseTiming)
         channel = ControllerChannel(
             clientID: "broker-\(registration.brokerID.rawValue)-heartbeat", loop: loop,
@@ -113,10 +115,6 @@ package final class BrokerLifecycleManager {
         channel.disconnected = { [weak self] reason in self?.connectionLost(reason) }
         logEnds.collected = { [weak self] in self?.sendHeartbeat() }
     }
-
-    /// The incarnation ID for this broker's registration. If the previous process crashed while registering, `start`
-    /// replaces it with that process's ID.
-    var incarnationID: UUID { registration.incarnationID }
 
     /// - Parameters:
     ///   - run: The previous broker process, as recorded in the log directories.
@@ -286,7 +284,7 @@ package final class BrokerLifecycleManager {
 
     /// Sends a heartbeat now, or as soon as the heartbeat in flight has completed.
     func sendHeartbeat() {
-        guard epoch != .none, isEpochPersisted, !isStopped else { return }
+        guard epoch != .none, isEpochPersisted, !isStopped, !isSuspended else { return }
         guard !isHeartbeatInFlight else {
             mustRepeat = true
             return
@@ -295,7 +293,8 @@ package final class BrokerLifecycleManager {
         mustRepeat = false
         var request = BrokerHeartbeatRequest(
             brokerID: registration.brokerID.rawValue, brokerEpoch: epoch.rawValue,
-            currentMetadataOffset: appliedOffset().rawValue, wantFence: stallFencing == .requestingFence,
+            currentMetadataOffset: metadata.appliedOffset.rawValue,
+            wantFence: stallFencing == .requestingFence,
             wantShutDown: isShuttingDown)
         // The controller can elect new leaders before its response arrives, so the lease must end first.
         if request.wantFence { lease.revoke() }
@@ -305,7 +304,7 @@ package final class BrokerLifecycleManager {
         request.unknownTaggedFields += MembershipFields.fields(logEnds.takeLogEnds())
         request.unknownTaggedFields += MembershipFields.fields(
             echoing: idConflicts.processIDsToEcho)
-        request.unknownTaggedFields.append(PeerReachabilityReport(peers: peerReachability()).field)
+        request.unknownTaggedFields.append(PeerReachabilityReport(peers: peerReachability).field)
         let (sentAt, requestsCommit) = (loop.now, stallFencing == .requestingCommit)
         if requestsCommit { request.unknownTaggedFields.append(CommitRequest.field) }
         channel.send(
@@ -319,7 +318,7 @@ package final class BrokerLifecycleManager {
     /// The cordoned log directories to report. Nil until the broker has replayed its registration, because its dynamic
     /// configs may be stale before that.
     private var currentCordonedDirectories: [DirectoryID]? {
-        appliedOffset().rawValue >= epoch.rawValue ? cordonedDirectories() : nil
+        metadata.appliedOffset.rawValue >= epoch.rawValue ? metadata.cordonedDirectories : nil
     }
 
     private func handleHeartbeatResponse(
@@ -339,7 +338,7 @@ package final class BrokerLifecycleManager {
             }
             healthMonitor.heartbeatSucceeded(
                 sentAt: sentAt, HeartbeatFeedback(in: response.unknownTaggedFields),
-                applied: appliedOffset())
+                applied: metadata.appliedOffset)
             applyHeartbeatResponse(response)
             if followsCommit, stallFencing.commitConfirmed() { storageCheckRequested?() }
             updateRegistration()
@@ -348,6 +347,7 @@ package final class BrokerLifecycleManager {
             node.log.warn("registrationLost", ["cause": response.errorCode])
             lease.revoke()
             epoch = .none
+            registrationLost?()
             register()
         default:
             if response.errorCode == .notController {
@@ -382,7 +382,7 @@ package final class BrokerLifecycleManager {
     }
 
     private func serveIfReady() {
-        guard !hasServed, node.state == .running, isUnfencedOnAllShards() else { return }
+        guard !hasServed, node.state == .running, metadata.isUnfencedOnAllShards else { return }
         hasServed = true
         readyToServe?()
     }
@@ -419,8 +419,9 @@ package final class BrokerLifecycleManager {
 
     /// Handles progress in metadata replay. Sends a heartbeat if the controller may be waiting for the new offset,
     /// or if the cordoned directories have changed.
-    func appliedOffsetAdvanced() {
-        healthMonitor.offsetApplied(appliedOffset())
+    func metadataApplied(_ progress: MetadataProgress) {
+        metadata = progress
+        healthMonitor.offsetApplied(metadata.appliedOffset)
         serveIfReady()
         guard
             node.state == .recovery || isShuttingDown

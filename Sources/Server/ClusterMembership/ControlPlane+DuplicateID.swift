@@ -1,6 +1,7 @@
 internal import Configuration
 internal import KRaftServer
 internal import Model
+internal import Ports
 internal import Raft
 internal import ServerCore
 
@@ -13,16 +14,18 @@ extension ControlPlane {
     func isolateDuplicateController(hasReachedController: Bool) {
         guard controller != nil else { return }
         snapshots.stop()
-        quorum.stop()
+        quorum.driver.post { $0.stop() }
         let voters = quorum.raft.log.voters.voters
         let ids = voters.voters.map(\.key.id)
         guard !hasReachedController, !ids.isEmpty else { return }
-        let current = ids.firstIndex { $0 == lifecycle?.controllerID } ?? -1
-        let next = ids[(current + 1) % ids.count]
         let listeners = node.configuration.controllerListenerNames
-        let endpoint = voters.address(of: next, listeners: listeners).map {
-            Endpoint(listener: listeners.first ?? "", host: $0.host, port: $0.port)
+        lifecycle?.post { lifecycle in
+            let current = ids.firstIndex { $0 == lifecycle.controllerID } ?? -1
+            let next = ids[(current + 1) % ids.count]
+            let endpoint = voters.address(of: next, listeners: listeners).map {
+                Endpoint(listener: listeners.first ?? "", host: $0.host, port: $0.port)
+            }
+            lifecycle.controllerChanged(to: next, endpoint)
         }
-        lifecycle?.controllerChanged(to: next, endpoint)
     }
 }

@@ -12,8 +12,9 @@ package import Raft
 package import ServerCore
 internal import Telemetry
 
-/// The node's control plane: the Raft quorum, the controller, the broker lifecycle and all clients of the active
-/// controller. It owns every component on the metadata loop and is confined to that loop.
+/// The node's control plane: the controller, the replay of the metadata log and all clients of the active controller.
+/// It owns every component on the metadata loop and is confined to that loop. It reaches Raft and the broker lifecycle,
+/// which run on the quorum loop, only by posting work.
 package final class ControlPlane {
     let node: Node
     package let loop: any EventLoop
@@ -23,14 +24,19 @@ package final class ControlPlane {
     private let logOwners: [LoopBound<any LogMaintainer>]
     private let stalls: DiskStallMonitor
     private let storage: BrokerStorage
-    package let quorum: RaftDriver
+    package let quorum: RaftClient
     package let publisher: MetadataPublisher
     let snapshots: SnapshotGenerator
     /// The controller, or nil if the node does not have the controller role.
     package let controller: ControllerDriver?
     private let balancer: BalancerDriver?
     /// The broker's lifecycle manager, or nil if the node does not have the broker role.
-    package let lifecycle: BrokerLifecycleManager?
+    let lifecycle: LoopBound<BrokerLifecycleManager>?
+    private let watchdog: LoopBound<MetadataLoopWatchdog>
+    /// The incarnation ID for this broker's registration, unless the previous process crashed while registering.
+    private let incarnationID: UUID?
+    /// The epoch of the broker's current registration, or `.none`.
+    package private(set) var brokerEpoch = BrokerEpoch.none
     /// The channel for all controller requests except broker registration and heartbeats.
     let channel: ControllerChannel
     let alterPartitionManager: AlterPartitionManager
@@ -51,6 +57,8 @@ package final class ControlPlane {
     private var whenPersisted: (() -> Void)?
     private var persistGeneration = 0
     private var isShuttingDown = false
+    /// Ends the controlled shutdown that is in progress.
+    private var finishShutdown: (() -> Void)?
     private var publishedKRaftVersion: Int16 = 0
     /// Called to request that the checkpoint files of the log directories be rewritten soon.
     package var checkpointsRequested: (() -> Void)?
@@ -60,7 +68,7 @@ package final class ControlPlane {
     package var serving: (() -> Void)?
 
     package init(
-        node: Node, shards: [LoopBound<any MetadataListener>], quorum: RaftDriver,
+        node: Node, shards: [LoopBound<any MetadataListener>], quorum driver: RaftDriver,
         controller: ControllerDriver?,
         registration: BrokerLifecycleManager.Registration?, storage: BrokerStorage,
         listenerShard: LoopBound<any MetadataListener>?, logOwners: [LoopBound<any LogMaintainer>]
@@ -72,8 +80,10 @@ package final class ControlPlane {
         servingShards = shards + (listenerShard.map { [$0] } ?? [])
         stalls = DiskStallMonitor(
             node: node, shards: logOwners, directories: storage.directories,
-            metadataLog: (quorum.store.directory, quorum.flusher))
+            metadataLog: (driver.store.directory, driver.flusher))
+        let quorum = RaftClient(driver)
         self.quorum = quorum
+        controller?.records = quorum
         self.controller = controller
         balancer = controller.map { BalancerDriver(node: node, controller: $0) }
         loop = node.world.metadataLoop
@@ -86,10 +96,12 @@ package final class ControlPlane {
             loop: node.world.metadataLoop, store: quorum,
             bytesMax: Int64(node.configuration.snapshotAfterBytes),
             interval: interval > .zero ? interval : nil, image: { publisher.snapshotImage })
-        lifecycle = registration.map {
-            BrokerLifecycleManager(registration: $0, node: node, shards: shards)
+        let manager = registration.map {
+            BrokerLifecycleManager(registration: $0, node: node, shards: shards, loop: driver.loop)
         }
-        lifecycle?.offlineDirectories = storage.directories.filter(\.isOffline).map(\.id)
+        lifecycle = manager.map { LoopBound($0, on: driver.loop) }
+        incarnationID = registration?.incarnationID
+        watchdog = LoopBound(Self.makeWatchdog(node, driver, manager), on: driver.loop)
         let channel = ControllerChannel(
             clientID: "broker-\(node.configuration.nodeID.rawValue)", loop: loop,
             transport: node.world.transport, security: node.controllerSecurity)
@@ -112,6 +124,25 @@ package final class ControlPlane {
         controllerRegistration = controller.map { _ in
             ControllerRegistrationManager(node: node, channel: channel) { publisher.image }
         }
+        if let manager { attach(manager, to: driver) }
+    }
+
+    /// The access to the quorum loop for request handlers.
+    package var quorumAccess: QuorumAccess {
+        QuorumAccess(driver: quorum.driver, sessions: controller?.sessions)
+    }
+
+    private static func makeWatchdog(
+        _ node: Node, _ driver: RaftDriver, _ lifecycle: BrokerLifecycleManager?
+    ) -> MetadataLoopWatchdog {
+        MetadataLoopWatchdog(
+            loop: driver.loop, metadataLoop: node.world.metadataLoop, log: node.log
+        ) { isHung in
+            lifecycle?.isSuspended = isHung
+            driver.handle { raft, now, effects in
+                raft.setApplicationHung(isHung, now: now, &effects)
+            }
+        }
     }
 
     /// Makes the node stop if it was restored from a backup with a different restore plan than the cluster. `bootstrap`
@@ -130,13 +161,13 @@ package final class ControlPlane {
             }
         }
         publisher.appliedOffsetAdvanced = { [weak self] in
-            self?.lifecycle?.appliedOffsetAdvanced()
+            self?.reportMetadataProgress()
             self?.barrier.release()
         }
         publisher.published = { [weak self] in self?.deletedTopics.metadataPublished($0) }
         deletedTopics.checkpointsRequested = { [weak self] in self?.checkpointsRequested?() }
-        if let lifecycle { attachLifecycleManager(lifecycle) }
-        quorum.start()
+        quorum.driver.post { $0.start() }
+        watchdog.post { $0.start() }
         snapshots.start()
         stalls.start()
         isolationMonitor?.start()
@@ -150,37 +181,57 @@ package final class ControlPlane {
 
     /// Persists the incarnation ID and then registers the broker. Called when all logs are open.
     package func logsLoaded(after run: PreviousBrokerRun) {
-        guard !isShuttingDown, let lifecycle else { return }
-        let incarnationID = run.pendingIncarnationID ?? lifecycle.incarnationID
+        guard !isShuttingDown, let lifecycle,
+            let incarnationID = run.pendingIncarnationID ?? incarnationID
+        else { return }
         persistRegistration(StoredRegistration(run.epoch, pendingIncarnationID: incarnationID)) {
             [weak self] in
             guard self?.isShuttingDown == false else { return }
-            lifecycle.start(after: run, as: incarnationID)
+            lifecycle.post { $0.start(after: run, as: incarnationID) }
         }
     }
 
-    private func attachLifecycleManager(_ lifecycle: BrokerLifecycleManager) {
-        lifecycle.appliedOffset = { [weak self] in self?.publisher.appliedOffset ?? .none }
-        lifecycle.quorumFailureCause = { [weak self] in self?.quorum.clusterIDMismatch }
-        lifecycle.peerReachability = { [weak self] in self?.peerProber?.results ?? [:] }
-        lifecycle.cordonedDirectories = { [weak self] in self?.cordonedDirectories }
-        lifecycle.registered = { [weak self] epoch in self?.registered(epoch) }
-        publisher.dynamicConfigs.endpointsChanged = { [weak lifecycle] in lifecycle?.advertise($0) }
-        publisher.logComparisonMayHaveStarted = { [weak lifecycle] in lifecycle?.sendHeartbeat() }
-        lifecycle.duplicateRejected = { [weak self] in
-            self?.isolateDuplicateController(hasReachedController: $0)
+    /// Connects the lifecycle manager to the driver, which shares its loop, and to the metadata loop's components.
+    private func attach(_ manager: BrokerLifecycleManager, to driver: RaftDriver) {
+        let (me, lifecycle) = (WeakLoopBound(self, on: loop), LoopBound(manager, on: driver.loop))
+        let listener = node.configuration.controllerListenerNames.first ?? ""
+        driver.leaderChanged = { [weak manager] leader, address in
+            manager?.controllerChanged(
+                to: leader,
+                address.map { Endpoint(listener: listener, host: $0.host, port: $0.port) })
         }
-        lifecycle.isUnfencedOnAllShards = { [weak self] in
-            self?.publisher.isUnfencedOnAllShards == true
+        manager.offlineDirectories = storage.directories.filter(\.isOffline).map(\.id)
+        manager.quorumFailureCause = { [weak driver] in driver?.clusterIDMismatch }
+        manager.registered = { epoch in me.post { $0.registered(epoch) } }
+        manager.registrationLost = { me.post { $0.brokerEpoch = .none } }
+        manager.duplicateRejected = { hasReachedController in
+            me.post { $0.isolateDuplicateController(hasReachedController: hasReachedController) }
         }
-        lifecycle.readyToServe = { [weak self] in self?.serving?() }
-        lifecycle.failed = { [weak self] in self?.failed?($0) }
-        stalls.checked = { [weak self] needsFencing in
-            guard let self else { return }
-            self.lifecycle?.storageChecked(
-                isStalled: needsFencing, hasActivePeer: needsFencing && self.hasActivePeer)
+        manager.readyToServe = { me.post { $0.serving?() } }
+        manager.shutdownCompleted = { me.post { $0.finishShutdown?() } }
+        manager.failed = { cause in me.post { $0.lifecycleFailed(cause) } }
+        manager.storageCheckRequested = { me.post { $0.stalls.check() } }
+        peerProber?.resultsChanged = { results in lifecycle.post { $0.peerReachability = results } }
+        publisher.dynamicConfigs.endpointsChanged = { endpoints in
+            lifecycle.post { $0.advertise(endpoints) }
         }
-        lifecycle.storageCheckRequested = { [weak self] in self?.stalls.check() }
+        publisher.logComparisonMayHaveStarted = { lifecycle.post { $0.sendHeartbeat() } }
+        stalls.checked = { [weak self] isStalled in
+            let hasActivePeer = isStalled && self?.hasActivePeer == true
+            lifecycle.post { $0.storageChecked(isStalled: isStalled, hasActivePeer: hasActivePeer) }
+        }
+    }
+
+    private func lifecycleFailed(_ cause: String) {
+        if let finishShutdown { finishShutdown() } else { failed?(cause) }
+    }
+
+    private func reportMetadataProgress() {
+        guard let lifecycle else { return }
+        let progress = BrokerLifecycleManager.MetadataProgress(
+            appliedOffset: publisher.appliedOffset, cordonedDirectories: cordonedDirectories,
+            isUnfencedOnAllShards: publisher.isUnfencedOnAllShards)
+        lifecycle.post { $0.metadataApplied(progress) }
     }
 
     /// The IDs of the directories in `cordoned.log.dirs`, or nil if `metadata.version` does not support cordoning.
@@ -200,9 +251,10 @@ package final class ControlPlane {
     }
 
     private func registered(_ epoch: BrokerEpoch) {
+        brokerEpoch = epoch
         alterPartitionManager.brokerEpoch = epoch
         persistRegistration(StoredRegistration(epoch)) { [weak self] in
-            self?.lifecycle?.registrationPersisted(epoch)
+            self?.lifecycle?.post { $0.registrationPersisted(epoch) }
         }
         producerIDs.brokerEpoch = epoch
         directoryAssignments.brokerEpoch = epoch
@@ -286,7 +338,7 @@ package final class ControlPlane {
     }
 
     package func directoryFailed(_ id: DirectoryID) {
-        lifecycle?.directoryFailed(id)
+        lifecycle?.post { $0.directoryFailed(id) }
         registrationWritten(id)
     }
 
@@ -304,10 +356,9 @@ package final class ControlPlane {
             finish()
             return
         }
-        lifecycle.shutdownCompleted = finish
-        lifecycle.failed = { _ in finish() }
+        finishShutdown = finish
         withdrawStoredRegistration { [weak self] in
-            self?.letFollowersCatchUp { lifecycle.beginControlledShutdown() }
+            self?.letFollowersCatchUp { lifecycle.post { $0.beginControlledShutdown() } }
         }
         // A controller that cannot be reached must not keep a node from stopping.
         loop.scheduleTimer(at: loop.now + Self.controlledShutdownTimeout, finish)
@@ -343,25 +394,18 @@ package final class ControlPlane {
     static let controlledShutdownTimeout = Duration.seconds(10)
     /// How long a stopping node waits for a controller to become known.
     static let controllerAbsenceMax = Duration.seconds(1)
-    /// How long a stopping quorum leader waits for the other voters to learn of its resignation.
-    static let resignationTimeout = Duration.milliseconds(500)
 
     private func resignAndStop(_ done: @escaping () -> Void) {
-        lifecycle?.stop()
+        lifecycle?.post { $0.stop() }
         controllerRegistration?.stop()
         deletedTopics.stop()
-        quorum.handle { raft, now, effects in raft.shutDown(now: now, &effects) }
-        var isDone = false
-        let finish = { [weak self] in
-            guard !isDone else { return }
-            isDone = true
-            self?.channel.close()
-            self?.snapshots.stop()
-            self?.quorum.stop()
-            done()
-        }
-        quorum.whenHandedOver(finish)
-        loop.scheduleTimer(at: loop.now + Self.resignationTimeout, finish)
+        let stopped = LoopBound(
+            { [weak self] in
+                self?.channel.close()
+                self?.snapshots.stop()
+                done()
+            }, on: loop)
+        quorum.driver.post { $0.shutDown { stopped.post { $0() } } }
     }
 }
 
@@ -413,11 +457,8 @@ extension ControlPlane: QuorumListener {
     package func leadershipChanged(_ leadership: LeaderAndTerm, address: QuorumAddress?) {
         controller?.leadershipChanged(to: leadership.leader, in: leadership.term)
         let listener = node.configuration.controllerListenerNames.first ?? ""
-        let endpoint = address.map {
-            Endpoint(listener: listener, host: $0.host, port: $0.port)
-        }
+        let endpoint = address.map { Endpoint(listener: listener, host: $0.host, port: $0.port) }
         channel.controllerChanged(to: leadership.leader, endpoint, awaitsResponses: true)
-        lifecycle?.controllerChanged(to: leadership.leader, endpoint)
         if leadership.leader != nil { controllerRegistration?.register() }
         // A controller-only node can serve while it knows the quorum leader. `BrokerServer` sets this for a broker.
         if !node.configuration.isBroker { node.isOpen = leadership.leader != nil }
@@ -425,9 +466,11 @@ extension ControlPlane: QuorumListener {
         for shard in servingShards { shard.post { $0.controllerID = leader } }
     }
 
-    package func leadershipActive(in term: Term, after predecessor: PreviousLeaderExit?) {
+    package func leadershipActive(
+        in term: Term, after predecessor: PreviousLeaderExit?, wipedVoters: [BrokerID]
+    ) {
         controller?.leadershipActive(in: term, after: predecessor)
-        controller?.fenceWipedBrokers(quorum.wipedVoters)
+        controller?.fenceWipedBrokers(wipedVoters)
         balancer?.controllerActivated()
     }
 }

@@ -7,7 +7,7 @@ internal import Wire
 internal import WireMessages
 
 /// The channel for this node's requests to the active controller, like Kafka's `NodeToControllerChannelManager`.
-/// Confined to the metadata loop.
+/// Confined to one event loop.
 ///
 /// A request waits until a controller is known and is sent once. It fails if the connection breaks or the controller
 /// changes. The outcome is then unknown, and the caller decides whether to retry.

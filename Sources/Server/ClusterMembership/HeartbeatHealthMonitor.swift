@@ -5,7 +5,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// Derives the broker's reachability and the age of its metadata from heartbeat responses, and publishes both in
-/// `NodeHealth`. Confined to the metadata loop.
+/// `NodeHealth`. Confined to the quorum loop.
 final class HeartbeatHealthMonitor {
     private let node: Node
     private var freshness = MetadataFreshness()

@@ -4,11 +4,12 @@ internal import Ports
 internal import ServerCore
 
 /// The component that collects the log ends that the controller requests from the shards, and holds them for the next
-/// heartbeat (decision 0138). Confined to the metadata loop.
+/// heartbeat (decision 0138). Confined to the quorum loop.
 ///
 /// A lost report needs no retry. The controller repeats a request in every heartbeat response until it has the report.
 final class LogEndCollector {
     private let node: Node
+    private let loop: any EventLoop
     private let shards: [LoopBound<any MetadataListener>]
     private var logEnds: [ReplicaLogEnd] = []
     /// The number of shards that have yet to respond.
@@ -18,7 +19,8 @@ final class LogEndCollector {
     /// Called when log ends are ready to be sent.
     var collected: (() -> Void)?
 
-    init(node: Node, shards: [LoopBound<any MetadataListener>]) {
+    init(node: Node, shards: [LoopBound<any MetadataListener>], loop: any EventLoop) {
+        self.loop = loop
         self.node = node
         self.shards = shards
     }
@@ -27,7 +29,7 @@ final class LogEndCollector {
     func collect(_ requests: [LogEndRequest]) {
         deferredRequests = pendingShards > 0 ? requests : []
         guard !requests.isEmpty, pendingShards == 0, logEnds.isEmpty else { return }
-        let me = LoopBound(self, on: node.world.metadataLoop)
+        let me = LoopBound(self, on: loop)
         pendingShards = shards.count
         for (index, shard) in shards.enumerated() {
             let own = requests.filter { node.shardIndex(of: $0.key) == index }

@@ -34,7 +34,9 @@ final class PeerProber {
     /// The cause of the latest failed probe of each peer.
     private var failureCauses: [BrokerID: String] = [:]
     /// The results as of the last tick.
-    private(set) var results: [BrokerID: PeerReachability] = [:]
+    private var results: [BrokerID: PeerReachability] = [:]
+    /// Called when the results have changed.
+    var resultsChanged: (([BrokerID: PeerReachability]) -> Void)?
 
     private init(
         node: Node, listener: UnreachablePeer.Listener, timeout: Duration,
@@ -62,12 +64,12 @@ final class PeerProber {
 
     /// Returns the prober of the other voters, which is idle while this node is an observer. Returns nil if the node is
     /// not a controller.
-    static func ofVoters(node: Node, quorum: RaftDriver) -> PeerProber? {
+    static func ofVoters(node: Node, quorum: RaftClient) -> PeerProber? {
         guard node.configuration.isController else { return nil }
         let listeners = node.configuration.controllerListenerNames
         return PeerProber(node: node, listener: .controller, timeout: voterTimeout) {
             [weak quorum] in
-            let voters = quorum?.query { $0.isVoter ? $0.voters.voters : [] } ?? []
+            let voters = (quorum?.raft).map { $0.isVoter ? $0.voters.voters : [] } ?? []
             return voters.compactMap { voter -> Target? in
                 VoterSet.address(in: voter.endpoints, listeners: listeners).map {
                     (Peer(id: voter.key.id, epoch: .none), $0.host, $0.port)
@@ -94,6 +96,7 @@ final class PeerProber {
         }
         let previous = results
         results = schedule.results
+        if results != previous { resultsChanged?(results) }
         failureCauses = failureCauses.filter { results[$0.key] != nil }
         for peer in peers
         where (results[peer.id] == .unreachable) != (previous[peer.id] == .unreachable) {

@@ -40,6 +40,8 @@ package final class Shard {
     package private(set) var peers: [LoopBound<Shard>] = []
     /// The node's control plane, which runs on the metadata loop. Set before the loops serve requests.
     package private(set) var controlPlane: LoopBound<ControlPlane>?
+    /// The access to the quorum loop. Set together with `controlPlane`.
+    package private(set) var quorum: QuorumAccess?
 
     package init(index: Int, loop: any EventLoop, node: Node, storage: BrokerStorage) {
         context = ShardContext(index: index, loop: loop, node: node)
@@ -72,11 +74,13 @@ package final class Shard {
         mirrorManager.peers = group.mirrorManagers
     }
 
-    /// Connects the shard to the control plane. Both arguments must refer to the same object.
+    /// Connects the shard to the control plane. The first two arguments must refer to the same object.
     package func connect(
-        to controlPlane: LoopBound<ControlPlane>, as client: LoopBound<any ControlPlaneClient>
+        to controlPlane: LoopBound<ControlPlane>, as client: LoopBound<any ControlPlaneClient>,
+        quorum: QuorumAccess
     ) {
         self.controlPlane = controlPlane
+        self.quorum = quorum
         context.controlPlane = client
     }
 
@@ -101,7 +105,7 @@ package final class Shard {
 
     /// Drops the references to the control plane.
     package func disconnectFromCluster() {
-        controlPlane = nil
+        (controlPlane, quorum) = (nil, nil)
         context.controlPlane = nil
     }
 

@@ -1,12 +1,13 @@
 public import InternalRecords
-internal import Metadata
+public import Metadata
 internal import Model
 
 /// Records that have passed the invariant checks, with the metadata image that results from them.
 public struct ValidatedMetadataRecords: Sendable {
     public let records: [MetadataRecord]
     let changes: [MetadataChange]
-    let image: MetadataImage
+    /// The image that results from the records.
+    public let image: MetadataImage
 }
 
 /// Invariant checks on everything that the active controller writes. A violation can lose data, so the checks also run

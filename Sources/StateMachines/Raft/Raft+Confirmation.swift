@@ -1,7 +1,7 @@
 public import Model
 
-/// The confirmation of the leadership without a write, like ReadIndex (Ongaro's dissertation §6.4). Broker leases depend
-/// on it (decision 0010).
+/// The confirmation of the leadership without a write, like ReadIndex (Ongaro's dissertation §6.4). Broker leases
+/// depend on it (decision 0010).
 ///
 /// The leader repeats BeginQuorumEpoch. If a majority of the voters accepts the request, no later term had a leader at
 /// the time of sending, and these voters start no election for a fetch timeout.
@@ -24,7 +24,7 @@ extension Raft {
         finishEvent(now: now, &effects)
     }
 
-    /// Returns the voters that have not answered the latest confirmation request, or no voters once a majority has.
+    /// Returns the voters that have not accepted the latest confirmation request, or no voters once a majority has.
     func unconfirmedVoters(of leader: Leader) -> [ReplicaKey] {
         guard let requested = leader.confirmationRequestedAt else { return [] }
         func isCurrent(_ time: Instant?) -> Bool { time.map { $0 >= requested } ?? false }
@@ -33,8 +33,8 @@ extension Raft {
     }
 
     /// Restarts a follower's fetch timeout after it has accepted BeginQuorumEpoch, because the leader may now grant
-    /// leases. A follower that has lost its connection keeps its short timeout. If that follower is elected, it waits for
-    /// these leases (decision 0014).
+    /// leases. A follower that has lost its connection keeps its short timeout. If that follower is elected, it waits
+    /// for these leases (decision 0014).
     mutating func postponeElection(now: Instant) {
         guard case .follower(let state) = role, !state.suspectsLeaderFailure else { return }
         let deadline = now + fetchTimeout

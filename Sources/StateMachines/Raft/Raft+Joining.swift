@@ -11,7 +11,8 @@ extension Raft {
         to follower: Follower, now: Instant, _ effects: inout [Effect]
     ) -> Bool {
         // Fetch takes priority if the leader is suspected to have failed or has not responded yet.
-        guard follower.voterRequestDue <= now, follower.hasLeaderContact, !follower.suspectsLeaderFailure,
+        guard follower.voterRequestDue <= now, follower.hasLeaderContact,
+            !follower.suspectsLeaderFailure,
             follower.download == nil, let request = voterRequest(to: follower)
         else { return false }
         let next = now + configuration.fetchTimeout

@@ -137,6 +137,16 @@ extension Raft {
         finishEvent(now: now, &effects)
     }
 
+    /// Reports whether the application is hung. While it is hung, the replica starts no elections, and a leader
+    /// resigns. A sole voter keeps its role, because no other replica could take over.
+    public mutating func setApplicationHung(_ isHung: Bool, now: Instant, _ effects: inout [Effect])
+    {
+        defer { assertInvariants() }
+        isApplicationHung = isHung
+        if isHung, isLeader, !voters.isOnly(key) { becomeResigned(now: now, &effects) }
+        finishEvent(now: now, &effects)
+    }
+
     /// Starts a graceful shutdown. The replica starts no further elections, and resigns if it is the leader.
     /// `hasHandedOver` becomes true once the other voters have acknowledged the resignation.
     public mutating func shutDown(now: Instant, _ effects: inout [Effect]) {

@@ -28,7 +28,7 @@ public import Model
 ///   when the leader responds that it no longer leads.
 /// - A follower that has received EndQuorumEpoch grants pre-votes.
 /// - A prospective replica that receives BeginQuorumEpoch from its previous leader follows that leader again.
-/// - The leader repeats BeginQuorumEpoch to confirm its leadership, and the request restarts a follower's fetch timeout.
+/// - The leader repeats BeginQuorumEpoch to confirm its leadership, which restarts a follower's fetch timeout.
 public struct Raft: Sendable {
     public let configuration: Configuration
     /// The offsets, epochs, snapshots and voter records of the log on disk.
@@ -47,6 +47,8 @@ public struct Raft: Sendable {
     /// The latest term that the timeout backoff has counted as an election round.
     var countedTerm: Term
     var isShuttingDown = false
+    /// Whether the application cannot act as the leader at present (`setApplicationHung`).
+    var isApplicationHung = false
     /// Whether this replica lost durable log data and has not yet caught up with everything committed.
     var hasLostLogData: Bool
     /// The other nodes' log positions, or nil unless this replica started with an empty log and has not caught up yet.
@@ -240,6 +242,7 @@ public struct Raft: Sendable {
 
     var canBecomeCandidate: Bool {
         configuration.isController && !isShuttingDown && !hasLostLogData
+            && (!isApplicationHung || voters.isOnly(key))
             && (isVoter || isRemovalUncommitted)
             && maySupportCandidate(at: log.position, after: term)
     }

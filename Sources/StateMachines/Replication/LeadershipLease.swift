@@ -115,8 +115,8 @@ public struct LeadershipLease: Hashable, Sendable {
         shorten(to: granted)
     }
 
-    /// Records evidence that the controller is changing and that this broker is not isolated: the broker has found a new
-    /// controller, or the previous controller has rejected a heartbeat or a connection. The lease is not extended.
+    /// Records evidence that the controller is changing and that this broker is not isolated: the broker has found a
+    /// new controller, or the previous controller has rejected a heartbeat or a connection. The lease is not extended.
     public mutating func handoverObserved(at now: Instant) {
         handoverDeadline = handoverDeadline ?? now + Self.handoverWaitMax
     }

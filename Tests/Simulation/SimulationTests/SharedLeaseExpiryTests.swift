@@ -1,7 +1,10 @@
+import InvariantChecking
+import Metadata
 import Model
 import SimulatedIO
-import Simulation
 import Testing
+
+@testable import Simulation
 
 /// The tests use five nodes, so a majority remains when the controller dies and another node is isolated.
 @Suite("Leases of fenced leaders")
@@ -38,6 +41,40 @@ struct LeaseTests {
         #expect(workload.stop())
         workload.check()
         cluster.expectNoViolation()
+    }
+
+    @Test func `an idle cluster keeps its leases without writing to the metadata log`() {
+        let cluster = SimulatedCluster(seed: 1)
+        cluster.start()
+        #expect(cluster.waitUntilAllServing(within: .seconds(5)))
+        cluster.time.advance(.seconds(1))
+        let offsets = cluster.nodes.map { $0.metadata?.position.lastOffset }
+        let hasLostLease = cluster.time.advance(atMost: .seconds(10)) {
+            !cluster.nodes.allSatisfy(\.holdsLease)
+        }
+        #expect(!hasLostLease)
+        #expect(cluster.nodes.map { $0.metadata?.position.lastOffset } == offsets)
+    }
+
+    /// The election takes longer than the normal wait for the lease, and the brokers commit no records meanwhile.
+    @Test func `acks=1 requests do not fail while a slow quorum hands over its leadership`() {
+        let fixture = ScenarioFixture(1, .separate(controllers: 3, brokers: 3), kind: .acksOne)
+        for node in fixture.cluster.nodes {
+            if node.role.isBroker {
+                node.disk.stall(for: .seconds(4))
+            } else {
+                node.disk.extraSyncLatency = .milliseconds(300)
+            }
+        }
+        fixture.cluster.controller?.shutDown()
+        fixture.cluster.time.advance(.seconds(5))
+        #expect(fixture.cluster.checker.leaderCount > 1)
+        for node in fixture.cluster.nodes { node.disk.recover() }
+        fixture.finish()
+        // The producer writes the records of a failed request again.
+        let ends = fixture.workload.partitions.map { fixture.cluster.checker.committedEnd(of: $0) }
+        #expect(
+            ends.reduce(0) { $0 + Int($1.rawValue) } == fixture.workload.history.acknowledgedCount)
     }
 
     @Test(arguments: 200...203 as ClosedRange<UInt64>)

@@ -13,7 +13,8 @@ struct LeadershipLeaseTests {
     ) -> LeadershipLease {
         LeadershipLease(
             LeadershipLease.Timeouts(
-                longest: longest, quorumFetchTimeout: .seconds(1), confirmationAgeMax: confirmationAgeMax,
+                longest: longest, quorumFetchTimeout: .seconds(1),
+                confirmationAgeMax: confirmationAgeMax,
                 heartbeatInterval: .milliseconds(200), connectionGrace: .milliseconds(300),
                 activationGrace: .milliseconds(500)))
     }

@@ -25,8 +25,11 @@ public protocol QuorumListener: AnyObject {
     /// Reports that this node is the leader and that all records of earlier terms have been delivered. The listener may
     /// now append records.
     ///
-    /// - Parameter predecessor: How the previous leadership ended, if known.
-    func leadershipActive(in term: Term, after predecessor: PreviousLeaderExit?)
+    /// - Parameters:
+    ///   - predecessor: How the previous leadership ended, if known.
+    ///   - wipedVoters: The voters that were found during the election to have lost their disks.
+    func leadershipActive(
+        in term: Term, after predecessor: PreviousLeaderExit?, wipedVoters: [BrokerID])
 }
 
 /// The way in which the previous quorum leader lost leadership. It is known only if its successor noticed the loss

@@ -7,7 +7,7 @@ extension RaftDriver {
     /// The maximum number of callers that wait for a confirmation. Further callers receive false.
     private static let confirmationWaitersMax = 10_000
     /// The age at which a caller causes the renewal of the confirmation, so that later callers do not have to wait.
-    private static let confirmationRenewalAge = Duration.milliseconds(150)
+    static let confirmationRenewalAge = Duration.milliseconds(150)
 
     struct ConfirmationWaiter {
         let term: Term

@@ -37,7 +37,9 @@ extension RaftDriver {
             if let leader = leadership.leader, leader != raft.configuration.id {
                 leaderContact.track(leader)
             }
-            listener?.leadershipChanged(leadership, address: raft.leaderAddress)
+            let address = raft.leaderAddress
+            leaderChanged?(leadership.leader, address)
+            client?.post { $0.listener?.leadershipChanged(leadership, address: address) }
         case .report(let report): self.report(report)
         }
     }
@@ -48,7 +50,7 @@ extension RaftDriver {
     /// it is sent (Raft §5).
     private func persist(_ state: ElectionState) {
         suspend()
-        writeQuorumState(state) { driver, failure, duration in
+        storeElectionState(state) { driver, failure, duration in
             if let failure { return driver.fail("\(failure)") }
             driver.raft.persistTook(duration)
             driver.scheduleSyncProbe()
@@ -57,7 +59,7 @@ extension RaftDriver {
     }
 
     /// Writes `quorum-state` on the flusher thread. `completion` receives the error, if any, and the duration.
-    func writeQuorumState(
+    func storeElectionState(
         _ state: ElectionState,
         _ completion: @escaping @Sendable (RaftDriver, LogError?, Duration) -> Void
     ) {
@@ -136,14 +138,13 @@ extension RaftDriver {
             controls.append((.kraftVersion, MetadataBatchCodec.value(version)))
         }
         controls.append((.kraftVoters, MetadataBatchCodec.value(record.voters)))
-        let batch = MetadataBatchCodec.encodeControlBatch(
-            controls, from: store.log.logEndOffset, term: raft.term, timestamp: loop.wallTime)
         let voters = record.voters.voters.map { "\($0.key)" }.joined(separator: ",")
-        node.log.info(
-            "votersProposed", ["voters": voters, "offset": store.log.logEndOffset.rawValue])
         do throws(LogError) {
-            let run = try write([batch])
-            handleFirst { raft, now, effects in raft.appended(run, now: now, &effects) }
+            try writeQueuedBatches { offset in
+                node.log.info("votersProposed", ["voters": voters, "offset": offset.rawValue])
+                return MetadataBatchCodec.encodeControlBatch(
+                    controls, from: offset, term: raft.term, timestamp: loop.wallTime)
+            }
         } catch  where error.isNoSpace {
             node.log.warn("votersWriteFailed", ["cause": "\(error)"])
             handleFirst { raft, now, effects in raft.votersNotAppended(now: now, &effects) }

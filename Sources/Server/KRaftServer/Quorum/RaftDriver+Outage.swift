@@ -8,9 +8,6 @@ internal import Telemetry
 
 /// Logging of elections and of a lost quorum (`QuorumOutage`).
 extension RaftDriver {
-    /// True if this node has been without a quorum leader for at least `QuorumOutage.reportDelay`.
-    package var hasLastingOutage: Bool { outage?.isReported == true }
-
     /// Records the start of a quorum outage, unless one is in progress. `leaderConfirmed` ends it.
     func beginOutage() {
         guard outage == nil else { return }

@@ -1,50 +1,46 @@
 internal import Bytes
-internal import InternalRecords
 internal import LogStorage
-internal import Metadata
-package import Model
+internal import Model
 internal import Ports
 internal import Raft
 internal import Records
-internal import Wire
+internal import ServerCore
+internal import Telemetry
 
-/// Appends the controller's metadata records to the metadata log as record batches.
+/// Writes the controller's batches from the `AppendQueue` to the metadata log.
 extension RaftDriver {
-    /// The reason why the controller's records were not appended to the metadata log.
-    enum ProposeError: Error {
-        case notLeader
-        case overloaded
-        case unencodable(EncodeError)
-        case log(LogError)
+    /// The backoff before the driver writes the queued batches again after the disk was full.
+    private static let writeRetryBackoff = Duration.milliseconds(50)
+
+    /// Writes the queued batches, unless effects are pending. A suspended driver calls this again when it resumes.
+    func writeQueuedBatches() {
+        guard !isRunning, !isSuspended, !isStopped, writeRetryTimer == nil, !appendQueue.isEmpty
+        else { return }
+        do throws(LogError) {
+            try writeQueuedBatches { _ in nil }
+        } catch  where error.isNoSpace {
+            // The controller has applied these records, so they stay queued until the disk has space.
+            node.log.write(.warn, "metadataAppendFailed", peer: store.directory, ["cause": error])
+            writeRetryTimer = loop.scheduleTimer(at: loop.now + Self.writeRetryBackoff) {
+                [weak self] in
+                self?.writeRetryTimer = nil
+                self?.writeQueuedBatches()
+            }
+        } catch {
+            fail("\(error)")
+        }
     }
 
-    /// Appends records as the leader of `term` and returns the offset of the last one. The listener receives them
-    /// through `committed` once a majority has replicated them.
-    ///
-    /// - Parameter versions: The record versions that every node of the cluster can read.
-    func propose(
-        _ records: [MetadataRecord], versions: MetadataRecordVersions = .newest, in term: Term
-    ) throws(ProposeError) -> Offset {
-        guard !isSuspended, !isStopped, raft.isLeader, raft.term == term else { throw .notLeader }
-        precondition(!isRunning, "the listener must not append while effects are running")
-        precondition(!records.isEmpty, "an append must contain records")
-        let batches: [SharedBytes]
-        do throws(EncodeError) {
-            batches = try MetadataBatchCodec.encode(
-                records, in: versions, from: store.log.logEndOffset, term: term,
-                timestamp: loop.wallTime)
-        } catch {
-            throw .unencodable(error)
+    /// Writes the queued batches, followed by the control batch that `encode` returns for the next offset, if any.
+    func writeQueuedBatches(then encode: (Offset) -> SharedBytes?) throws(LogError) {
+        var written: AppendedBatches?
+        try appendQueue.drain { (batches, nextOffset) throws(LogError) in
+            let control = encode(batches.isEmpty ? store.log.logEndOffset : nextOffset)
+            written = try write(batches + (control.map { [$0] } ?? []))
+            return store.log.logEndOffset
         }
-        do throws(LogError) {
-            let run = try write(batches)
-            handleFirst { raft, now, effects in raft.appended(run, now: now, &effects) }
-            return run.end - 1
-        } catch {
-            // A full disk is not fatal. The log is unchanged, and the caller may retry.
-            if !error.isNoSpace { fail("\(error)") }
-            throw .log(error)
-        }
+        guard let written else { return }
+        handleFirst { raft, now, effects in raft.appended(written, now: now, &effects) }
     }
 
     /// Appends encoded record batches to the metadata log.
@@ -74,20 +70,6 @@ extension RaftDriver {
             return run
         } catch {
             preconditionFailure("a locally encoded batch is invalid: \(error)")
-        }
-    }
-
-    /// The offset that the next record appended to the metadata log will get.
-    package var logEndOffset: Offset { store.log.logEndOffset }
-}
-
-extension RaftDriver.ProposeError: CustomStringConvertible {
-    var description: String {
-        switch self {
-        case .notLeader: "this node is not the quorum leader"
-        case .overloaded: "too many records are uncommitted"
-        case .unencodable(let error): "a record cannot be encoded: \(error)"
-        case .log(let error): error.description
         }
     }
 }

@@ -1,19 +1,17 @@
 internal import Bytes
 internal import InternalRecords
 internal import LogStorage
-package import Metadata
-package import Model
+internal import Metadata
+internal import Model
 internal import Ports
 internal import Raft
 internal import ServerCore
 internal import Telemetry
 
-/// Local snapshots (KIP-630). The flusher thread writes the image. The driver then notifies the Raft state machine and
+/// Local snapshots (KIP-630). The snapshot thread writes the image. The driver then notifies the Raft state machine and
 /// deletes obsolete snapshots and log segments.
-extension RaftDriver: SnapshotStore {
-    package var newestSnapshotEnd: Offset { raft.log.latestSnapshot?.id.offset ?? .zero }
-
-    package func committedBytes(from offset: Offset) -> Int64 {
+extension RaftDriver {
+    private func committedBytes(from offset: Offset) -> Int64 {
         do throws(LogError) {
             return try store.log.bytes(from: offset, upTo: deliveredEnd)
         } catch {
@@ -22,11 +20,7 @@ extension RaftDriver: SnapshotStore {
         }
     }
 
-    package func writeSnapshot(of image: MetadataImage, completion: @escaping (Bool) -> Void) {
-        writeSnapshot(at: image.position, completion: completion) { image.snapshot() }
-    }
-
-    /// The result of writing a snapshot, passed back from the flusher thread.
+    /// The result of writing a snapshot, passed back from the snapshot thread.
     private struct SnapshotWriteResult: Sendable {
         let file: RaftLogState.Snapshot
         /// All snapshots on disk, oldest first, including the new one.
@@ -35,7 +29,7 @@ extension RaftDriver: SnapshotStore {
 
     /// Writes a snapshot of the state up to `position`, which must be the end of a batch delivered to the listener.
     ///
-    /// - Parameter records: Returns the snapshot's records. Called on the flusher thread.
+    /// - Parameter records: Returns the snapshot's records. Called on the snapshot thread.
     func writeSnapshot(
         at position: MetadataPosition, completion: @escaping (Bool) -> Void,
         of records: @escaping @Sendable () -> [MetadataRecord]
@@ -43,11 +37,13 @@ extension RaftDriver: SnapshotStore {
         let id = OffsetAndEpoch(
             offset: position.lastOffset.next, epoch: LeaderEpoch(position.term.rawValue))
         precondition(id.offset <= deliveredEnd, "a snapshot must contain only delivered records")
+        // A snapshot from the leader may have replaced the log since the metadata loop requested this snapshot.
+        guard id.offset >= raft.log.start else { return completion(true) }
         let membership = raft.log.voters.membership(before: id.offset)
         let known = raft.log.snapshots
         let files = store.files
         let bound = LoopBound((driver: self, done: completion), on: loop)
-        flusher.perform {
+        snapshotFlusher.perform {
             let outcome: Result<SnapshotWriteResult, LogError>
             do throws(LogError) {
                 let snapshot = MetadataSnapshot(

@@ -23,7 +23,7 @@ extension RaftDriver {
         syncProbeTimer = nil
         guard !isStopped else { return }
         guard !isSuspended, raft.log.isDurable else { return scheduleSyncProbe() }
-        writeQuorumState(raft.electionState) { driver, failure, duration in
+        storeElectionState(raft.electionState) { driver, failure, duration in
             // The file and its directory are synced one after the other.
             if failure == nil { driver.raft.logSyncTook(duration / 2) }
             // A full disk is not fatal, because the previous file has the same contents.

@@ -12,7 +12,8 @@ internal import Telemetry
 internal import Wire
 
 /// The driver of the `Raft` state machine, which executes its disk, network and timer effects. Together they correspond
-/// to Kafka's `KafkaRaftClient`. Confined to the metadata loop.
+/// to Kafka's `KafkaRaftClient`. Confined to the quorum loop, on which no work may grow with the number of partitions
+/// (decision 0510). The driver therefore handles only encoded batches, which `RaftClient` encodes and decodes.
 ///
 /// The state machine requires that its effects complete in order, and that it receives no event while an effect is
 /// pending. The driver therefore queues both. While `quorum-state` is being written, up to `eventsMax` events wait, and
@@ -24,16 +25,27 @@ package final class RaftDriver {
     /// The maximum number of events that can be queued. Further requests fail with BROKER_NOT_AVAILABLE.
     static let eventsMax = 10_000
 
+    /// The size of the delivered batches that the metadata loop has not replayed yet, at which the delivery pauses.
+    static let unreplayedBytesMax = 8 << 20
+    /// How long a stopping leader waits for the other voters to learn of its resignation.
+    static let resignationTimeout = Duration.milliseconds(500)
+
     package typealias Event = (inout Raft, Instant, inout [Raft.Effect]) -> Void
 
     let node: Node
-    let loop: any EventLoop
+    package let loop: any EventLoop
     package let store: MetadataStore
     package let flusher: any Flusher
     package var raft: Raft
-    package weak var listener: (any QuorumListener)?
-    /// Called with a message when the metadata directory has failed and the node must stop.
-    package var failed: ((String) -> Void)?
+    /// The thread that writes snapshots. A large snapshot on `flusher` would delay the syncs of the log.
+    lazy var snapshotFlusher = node.world.fileSystem.makeFlusher(for: store.logDirectory)
+    /// The driver's counterpart on the metadata loop.
+    var client: WeakLoopBound<RaftClient>?
+    /// Called on the quorum loop with the new leader and its address, before the metadata loop learns of the change.
+    package var leaderChanged: ((BrokerID?, QuorumAddress?) -> Void)?
+    let appendQueue = AppendQueue()
+    let status: SharedQuorumStatus
+    var writeRetryTimer: TimerID?
 
     private var effects: [Raft.Effect] = []
     private var effectsDone = 0
@@ -51,15 +63,15 @@ package final class RaftDriver {
     private var isSyncArmed = false
     var syncProbeTimer: TimerID?
     private(set) var isStopped = false
-    private var isDelivering = false
+    private var unreplayedBytes = 0
 
     var peers: [Raft.Peer: PeerConnection] = [:]
     var leaderContact = LeaderConnectionState()
     /// The current quorum outage, or nil while this node has a working quorum leader.
-    var outage: QuorumOutage?
+    var outage: QuorumOutage? {
+        didSet { status.hasLastingOutage = outage?.isReported == true }
+    }
     var outageTimer: TimerID?
-    /// The voters that had lost their disks when this node last became the active leader.
-    package private(set) var wipedVoters: [BrokerID] = []
     /// The peers that reported a different cluster ID, each with a message for operators.
     var clusterIDMismatches: [Raft.Peer: String] = [:]
     /// The checksum of the first batch of the log, once that batch is known to be committed.
@@ -78,12 +90,12 @@ package final class RaftDriver {
 
     package init(
         node: Node, store: MetadataStore, flusher: any Flusher, configuration: Raft.Configuration,
-        seed: UInt64
+        loop: any EventLoop, seed: UInt64
     ) throws(MetadataStoreError) {
         self.node = node
         self.store = store
         self.flusher = flusher
-        loop = node.world.metadataLoop
+        self.loop = loop
         metrics = QuorumMetrics(node)
         let settings = node.configuration.settings
         let bytesMax = settings.int("metadata.max.retention.bytes")
@@ -96,6 +108,7 @@ package final class RaftDriver {
             hasLostLogData: store.dataLossMarker.exists,
             isNewVoter: configuration.isController && store.newVoterMarker.exists, now: loop.now,
             seed: seed)
+        status = SharedQuorumStatus(raft)
         deliveredEnd = found.snapshot?.id.offset ?? .zero
         loadedAtStart = found.snapshot
     }
@@ -121,7 +134,7 @@ package final class RaftDriver {
     }
 
     /// Passes an event to the state machine ahead of all pending effects and events. Used for the result of the current
-    /// effect and for appends by the controller.
+    /// effect and for the controller's batches.
     func handleFirst(_ event: @escaping Event) {
         urgent.append(event)
         run()
@@ -134,7 +147,6 @@ package final class RaftDriver {
         isRunning = true
         while !isSuspended, !isStopped, performNext() {}
         isRunning = false
-        // No effects are pending, so the listener may now append from its callbacks.
         if !isSuspended { finishRun() }
     }
 
@@ -157,6 +169,12 @@ package final class RaftDriver {
     private func step(_ event: Event) {
         lastEventTime = loop.now
         event(&raft, lastEventTime, &effects)
+        // The other loops must see the end of a leadership before an effect announces it to another node.
+        if let activeTerm, query({ !$0.isLeader || $0.term != activeTerm }) {
+            self.activeTerm = nil
+            appendQueue.reset(term: nil, nextOffset: .zero)
+        }
+        status.raft = raft
     }
 
     /// Pauses all processing until `resume`, while an effect runs on another thread.
@@ -165,6 +183,7 @@ package final class RaftDriver {
     func resume() {
         isSuspended = false
         run()
+        writeQueuedBatches()
     }
 
     /// Runs a query on the state machine. The parameter is `inout` because Swift would otherwise copy the whole state.
@@ -183,10 +202,19 @@ package final class RaftDriver {
         }
     }
 
-    /// Calls `body` once the quorum no longer needs this replica after `Raft.shutDown`.
-    package func whenHandedOver(_ body: @escaping () -> Void) {
-        handedOver = body
+    /// Resigns if this node is the leader, and stops the driver once the quorum no longer needs this replica, or after
+    /// `resignationTimeout`. Then calls `done`.
+    package func shutDown(_ done: @escaping () -> Void) {
+        var isDone = false
+        let finish = { [weak self] in
+            guard !exchange(&isDone, with: true) else { return }
+            self?.stop()
+            done()
+        }
+        handle { raft, now, effects in raft.shutDown(now: now, &effects) }
+        handedOver = finish
         run()
+        loop.scheduleTimer(at: loop.now + Self.resignationTimeout, finish)
     }
 
     private func scheduleDeadline() {
@@ -262,70 +290,65 @@ package final class RaftDriver {
         guard !isStopped else { return }
         isStopped = true
         node.log.error("metadataDirectoryFailed", ["directory": store.directory, "cause": cause])
-        failed?("the metadata directory \(store.directory) failed: \(cause)")
+        let message = "the metadata directory \(store.directory) failed: \(cause)"
+        client?.post { $0.failed?(message) }
     }
 
     package func stop() {
         isStopped = true
+        appendQueue.reset(term: nil, nextOffset: .zero)
         for (_, peer) in peers.sorted(by: { $0.key < $1.key }) { peer.close() }
         peers = [:]
     }
 
-    // MARK: Listener notifications
+    // MARK: Client notifications
 
-    /// Reads newly committed batches and delivers them to the listener. This runs only when no effects are pending,
-    /// because the listener may append immediately, which may commit more records.
+    /// Reads newly committed batches and posts them to the metadata loop. While that loop is behind by
+    /// `unreplayedBytesMax`, the remaining batches wait in the log.
     private func deliverCommitted() {
-        guard !isDelivering else { return }
-        isDelivering = true
-        defer { isDelivering = false }
-        while let end = raft.highWatermark, deliveredEnd < end, !isStopped, !isSuspended {
+        while let end = raft.highWatermark, deliveredEnd < end, !isStopped,
+            unreplayedBytes < Self.unreplayedBytesMax
+        {
             do throws(MetadataBatchError) {
                 let batches = try Self.read(store, from: deliveredEnd, upTo: end)
                     .filter { $0.header.baseOffset >= deliveredEnd }
-                var decoded: [CommittedBatch] = []
-                for batch in batches { decoded.append(try MetadataBatchCodec.decode(batch)) }
-                guard let last = decoded.last else { throw .malformed(deliveredEnd) }
-                if let unsupportedFeature = decoded.lazy.compactMap({
-                    MetadataVersionCheck.unsupportedFeature(of: $0.records)
-                }).first {
-                    return fail(
-                        "the metadata was written by a newer version: \(unsupportedFeature)")
-                }
-                deliveredEnd = last.position.lastOffset.next
-                listener?.committed(decoded)
+                guard let last = batches.last else { throw .malformed(deliveredEnd) }
+                let bytes = batches.reduce(0) { $0 + $1.bytes.count }
+                deliveredEnd = last.header.nextOffset
+                unreplayedBytes += bytes
+                client?.post { $0.committed(batches, bytes: bytes) }
             } catch {
                 fail("committed records at \(deliveredEnd.rawValue) cannot be read: \(error)")
             }
         }
     }
 
+    /// Continues the delivery after the metadata loop has replayed batches of the size `bytes`.
+    func batchesReplayed(bytes: Int) {
+        let wasPaused = unreplayedBytes >= Self.unreplayedBytesMax
+        unreplayedBytes -= bytes
+        if wasPaused { run() }
+    }
+
     func deliverSnapshot(_ snapshot: MetadataSnapshot) {
-        if let unsupportedFeature = MetadataVersionCheck.unsupportedFeature(of: snapshot.records) {
-            return fail("the metadata was written by a newer version: \(unsupportedFeature)")
-        }
         deliveredEnd = snapshot.id.offset
-        listener?.snapshotLoaded(snapshot.records, endingAt: snapshot.position)
+        client?.post { $0.snapshotLoaded(snapshot) }
     }
 
     private func notifyIfActive() {
-        let leadership = query { raft in
-            let isActive = raft.isLeader && raft.hasCommittedInTerm
-            return isActive ? (term: raft.term, start: raft.epochStart) : nil
-        }
-        guard let leadership else {
-            activeTerm = nil
-            return
-        }
-        guard !isDelivering, activeTerm != leadership.term, let start = leadership.start,
-            deliveredEnd > start
+        guard activeTerm == nil, !isStopped,
+            let start = query({ $0.hasCommittedInTerm ? $0.epochStart : nil }), deliveredEnd > start
         else { return }
-        activeTerm = leadership.term
-        wipedVoters = outage?.wipedVoters.sorted() ?? []
+        let (term, wipedVoters) = (raft.term, outage?.wipedVoters.sorted() ?? [])
+        activeTerm = term
+        appendQueue.reset(term: term, nextOffset: store.log.logEndOffset)
         leaderConfirmed()
         let lost = leaderContact.takeLost().map(PreviousLeaderExit.lost)
         let steppedDown = query { $0.predecessorSteppedDownAt }.map(PreviousLeaderExit.steppedDown)
-        listener?.leadershipActive(in: leadership.term, after: steppedDown ?? lost)
+        client?.post {
+            $0.listener?.leadershipActive(
+                in: term, after: steppedDown ?? lost, wipedVoters: wipedVoters)
+        }
     }
 
     func makeToken() -> Raft.RequestToken {

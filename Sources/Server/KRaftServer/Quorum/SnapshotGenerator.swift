@@ -7,8 +7,8 @@ package protocol SnapshotStore: AnyObject {
     /// The end offset of the newest snapshot, or zero if there is no snapshot.
     var newestSnapshotEnd: Offset { get }
 
-    /// Returns the size in bytes of the committed metadata log from `offset` on.
-    func committedBytes(from offset: Offset) -> Int64
+    /// The size in bytes of the committed metadata log after the newest snapshot.
+    var bytesSinceSnapshot: Int64 { get }
 
     /// Writes a snapshot of `image` on a background thread. The snapshot includes the image's last offset.
     ///
@@ -68,10 +68,9 @@ package final class SnapshotGenerator {
     private func check() {
         guard !isWriting, loop.now >= earliest else { return }
         guard let store, let image = image() else { return }
-        let newest = store.newestSnapshotEnd
-        guard image.position.lastOffset.next > newest else { return }
+        guard image.position.lastOffset.next > store.newestSnapshotEnd else { return }
         let isLate = interval.map { loop.now - lastTaken >= $0 } ?? false
-        guard isLate || store.committedBytes(from: newest) >= bytesMax else { return }
+        guard isLate || store.bytesSinceSnapshot >= bytesMax else { return }
         isWriting = true
         store.writeSnapshot(of: image) { [weak self] isWritten in self?.handleWriteResult(isWritten)
         }

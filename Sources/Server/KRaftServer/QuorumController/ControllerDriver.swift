@@ -24,16 +24,17 @@ package final class ControllerDriver {
     static let retryBackoff = Duration.milliseconds(50)
 
     package let loop: any EventLoop
-    /// Spreads the admin requests of clients over several event loop iterations, so that they do not delay the quorum
-    /// and heartbeats.
+    /// Spreads the admin requests of clients over several event loop iterations, so that they do not delay the
+    /// requests of brokers.
     package let timeSliceScheduler: TimeSliceScheduler
-    private let log: Log
-    private let metrics: ControllerMetrics
+    package let sessions = BrokerSessionTable()
+    let log: Log
+    let metrics: ControllerMetrics
     private var logComparisons: LogComparisonReporter
     private let bootstrap: [MetadataRecord]
     /// The metadata log. Must be set before the first event.
     package weak var records: (any MetadataLogWriter)?
-    private var controller: Controller
+    private(set) var controller: Controller
     /// The error of the last operation whose records failed the controller's validation and were not appended.
     package private(set) var lastValidationError: ControllerError?
     private var term: Term?
@@ -152,6 +153,7 @@ extension ControllerDriver {
     private func resign(because cause: String) {
         log.info("controllerResigned", ["term": term?.rawValue ?? -1, "cause": cause])
         controller.resign()
+        sessions.closeAll()
         term = nil
         logComparisons.report(LogComparisonProgress())
         metrics.activityChanged(controller)
@@ -162,18 +164,27 @@ extension ControllerDriver {
 
     static let notController = ControllerError(
         .notController, "This node is not the active controller.")
+    private static let overloaded = ControllerError(
+        .requestTimedOut, "The controller is overloaded")
 
     /// Validates the records, appends them to the log and applies them to the controller's uncommitted state.
     ///
-    /// - Throws: NOT_CONTROLLER if the append failed or leadership was lost during it.
-    private func append(_ list: [MetadataRecord]) throws(ControllerError) {
+    /// - Throws: NOT_CONTROLLER if the append failed, or if the records would fence or replace a broker whose latest
+    ///   heartbeat the controller has not handled yet. The caller may retry.
+    private func append(_ list: [MetadataRecord], at firstOffset: Offset? = nil)
+        throws(ControllerError)
+    {
         guard !list.isEmpty else { return }
         let versions = controller.image.recordVersions
         let validated = try validate(
             controller.wrappedInTransactionIfNeeded(list.map(versions.strippingUnsupportedFields)))
-        guard let term,
-            let last = records?.append(validated.records, versions: versions, in: term),
-            controller.isActive, self.term == term
+        let before = controller.image
+        let areSessionsClosed = sessions.close { broker, epoch in
+            before.isUnfenced(broker, in: epoch) && !validated.image.isUnfenced(broker, in: epoch)
+        }
+        guard areSessionsClosed, let term,
+            let last = records?.append(
+                validated.records, versions: versions, in: term, at: firstOffset)
         else { throw Self.notController }
         controller.applyAppendedRecords(
             validated,
@@ -206,10 +217,11 @@ extension ControllerDriver {
     ///
     /// - Parameters:
     ///   - commitTimeout: How long to wait for the commit.
+    ///   - firstOffset: The value of `nextOffset`, if the operation's records depend on it.
     ///   - onTimeout: Builds the response after a timeout from the operation's response and the error. If nil, a
     ///     timeout fails the whole request.
     package func execute<Value>(
-        commitTimeout: Duration = commitTimeout,
+        commitTimeout: Duration = commitTimeout, firstOffset: Offset? = nil,
         onTimeout: ((Value, ControllerError) -> Value)? = nil,
         _ operation: Operation<Value>,
         completion: @escaping (Result<Value, ControllerError>) -> Void
@@ -219,19 +231,11 @@ extension ControllerDriver {
             return
         }
         guard !deferred.isFull else {
-            completion(.failure(ControllerError(.requestTimedOut, "The controller is overloaded")))
+            completion(.failure(Self.overloaded))
             return
         }
-        let began = loop.now
-        metrics.operationBegan()
         do throws(ControllerError) {
-            let result = try operation(&controller, began)
-            try MetadataWriteLimit.check(result.records, in: controller.image.recordVersions)
-            try append(result.records)
-            metrics.recordAppend(result.records, controller)
-            reportLogComparisons()
-            scheduleDeadline()
-            let response = result.response
+            let response = try perform(operation, at: firstOffset)
             complete(after: commitTimeout) { error in
                 guard let error else { return completion(.success(response)) }
                 guard let onTimeout, error.code == .requestTimedOut else {
@@ -244,38 +248,17 @@ extension ControllerDriver {
         }
     }
 
-    /// Handles a broker heartbeat. The broker's session is suspended while the response waits for a commit or for the
-    /// confirmation of the leadership.
-    package func heartbeat(
-        _ request: BrokerHeartbeat,
-        completion: @escaping (Result<BrokerHeartbeatReply, ControllerError>) -> Void
-    ) {
-        let (arrival, term) = (loop.clock, term)
-        var isComplete = false
-        var isDelayed = false
-        let respond = { [weak self] (outcome: Result<BrokerHeartbeatReply, ControllerError>) in
-            isComplete = true
-            if isDelayed, let self, self.term == term {
-                controller.delayedHeartbeatResponseSent(to: request.broker, now: loop.now)
-                scheduleDeadline()
-            }
-            completion(outcome)
-        }
-        execute { controller, now throws(ControllerError) in
-            try controller.heartbeat(request, now: now)
-        } completion: { [records] outcome in
-            guard case .success(let reply) = outcome, !reply.isFenced else {
-                return respond(outcome)
-            }
-            guard let term, let records else { return respond(.failure(Self.notController)) }
-            // The response grants a lease, which a deposed controller must not do (decision 0010).
-            records.confirmLeadership(
-                in: term, since: arrival - ControllerSettings.confirmationAgeMax
-            ) { respond($0 ? outcome : .failure(Self.notController)) }
-        }
-        guard !isComplete else { return }
-        isDelayed = true
-        controller.heartbeatResponseDelayed(to: request.broker)
+    private func perform<Value>(_ operation: Operation<Value>, at firstOffset: Offset? = nil)
+        throws(ControllerError) -> Value
+    {
+        metrics.operationBegan()
+        let result = try operation(&controller, loop.now)
+        try MetadataWriteLimit.check(result.records, in: controller.image.recordVersions)
+        try append(result.records, at: firstOffset)
+        metrics.recordAppend(result.records, controller)
+        reportLogComparisons()
+        scheduleDeadline()
+        return result.response
     }
 
     /// The offset that the next appended record will get.
@@ -291,14 +274,15 @@ extension ControllerDriver {
         to level: Int16, commitTimeout: Duration, completion: @escaping (ControllerError?) -> Void
     ) {
         guard controller.isActive, let records else { return completion(Self.notController) }
-        guard !deferred.isFull else {
-            return completion(
-                ControllerError(.requestTimedOut, "The controller is overloaded"))
-        }
-        switch records.raiseKRaftVersion(to: level) {
-        case .failure(let error): completion(error)
-        case .success(let offset):
-            deferResponse(until: offset, commitTimeout: commitTimeout, completion)
+        guard !deferred.isFull else { return completion(Self.overloaded) }
+        records.raiseKRaftVersion(to: level) { [weak self, term] outcome in
+            guard let self, self.term == term else { return completion(Self.notController) }
+            switch outcome {
+            case .failure(let error): completion(error)
+            case .success(let offset):
+                let last = max(offset, controller.lastPendingOffset ?? offset)
+                deferResponse(until: last, commitTimeout: commitTimeout, completion)
+            }
         }
     }
 
@@ -335,6 +319,86 @@ extension ControllerDriver {
                 ControllerError(.requestTimedOut, "The quorum did not commit the change in time."))
         }
         if let next = deferred.nextDeadline { scheduleExpiry(at: next) }
+    }
+}
+
+// MARK: - Heartbeats
+
+extension ControllerDriver {
+    package typealias HeartbeatOutcome = Result<BrokerHeartbeatReply, ControllerError>
+
+    /// Handles a broker heartbeat from `sessions.enqueue`. The broker's session timeout is suspended while the response
+    /// waits for a commit or for the confirmation of the leadership.
+    package func heartbeat(
+        _ heartbeat: BrokerSessionTable.QueuedHeartbeat,
+        completion: @escaping (HeartbeatOutcome) -> Void
+    ) {
+        sessions.dequeue(heartbeat)
+        guard let term else { return completion(.failure(Self.notController)) }
+        let (request, pendingBefore) = (heartbeat.request, controller.lastPendingOffset)
+        let reply: BrokerHeartbeatReply
+        do throws(ControllerError) {
+            // Even an overloaded controller records the heartbeat, because the quorum loop may have granted a lease.
+            reply = try perform { controller, now throws(ControllerError) in
+                try controller.heartbeat(request, now: max(now, heartbeat.arrival))
+            }
+        } catch {
+            return completion(.failure(error))
+        }
+        var (isComplete, isDelayed) = (false, false)
+        let respond = { [weak self] (outcome: HeartbeatOutcome) in
+            isComplete = true
+            if isDelayed, let self, self.term == term {
+                controller.delayedHeartbeatResponseSent(to: request.broker, now: loop.now)
+                scheduleDeadline()
+            }
+            completion(outcome)
+        }
+        if sessions.grant(for: heartbeat) != nil, controller.lastPendingOffset == pendingBefore,
+            reply.logEndRequests.isEmpty
+        {
+            // The response does not depend on the uncommitted records of other operations.
+            confirm(reply, to: heartbeat, respond)
+        } else if deferred.isFull {
+            respond(.failure(Self.overloaded))
+        } else {
+            complete(after: Self.commitTimeout) { [weak self] error in
+                guard error == nil, let self else {
+                    return respond(.failure(error ?? Self.notController))
+                }
+                confirm(reply, to: heartbeat, respond)
+            }
+        }
+        guard !isComplete else { return }
+        isDelayed = true
+        controller.heartbeatResponseDelayed(to: request.broker)
+    }
+
+    /// Opens the broker's session, and sends `reply` once the voters have confirmed the leadership. A response to an
+    /// unfenced broker grants a lease, which a deposed controller must not do (decision 0010).
+    private func confirm(
+        _ reply: BrokerHeartbeatReply, to heartbeat: BrokerSessionTable.QueuedHeartbeat,
+        _ respond: @escaping (HeartbeatOutcome) -> Void
+    ) {
+        guard !reply.isFenced else { return respond(.success(reply)) }
+        guard let term, let records else { return respond(.failure(Self.notController)) }
+        let request = heartbeat.request
+        if [controller.image, image].allSatisfy({ $0.isUnfenced(request.broker, in: request.epoch) }
+        ) {
+            let grant = BrokerSessionTable.Grant(
+                term: term, reply: reply, committedOffset: image.position.lastOffset,
+                offlineDirectories: request.offlineDirectories)
+            sessions.open(request, grant)
+        }
+        records.confirmLeadership(in: term, since: heartbeat.confirmationMin) {
+            respond($0 ? .success(reply) : .failure(Self.notController))
+        }
+    }
+}
+
+extension MetadataImage {
+    fileprivate func isUnfenced(_ id: BrokerID, in epoch: BrokerEpoch) -> Bool {
+        broker(id).map { $0.epoch == epoch && !$0.isFenced } ?? false
     }
 }
 
@@ -410,27 +474,5 @@ extension ControllerDriver {
 
     private func reportLogComparisons() {
         if let progress = controller.takeLogComparisonProgress() { logComparisons.report(progress) }
-    }
-
-    private func report(_ event: Controller.TimerTaskOutcome) {
-        switch event {
-        case .nothing, .noOp: break
-        case .fenced(let broker):
-            metrics.heartbeatTimedOut()
-            log.warn(
-                "brokerFenced",
-                ["broker": broker.rawValue, "cause": controller.fencingCause(of: broker).rawValue])
-        case .fencedTogether(let brokers):
-            for broker in brokers { report(.fenced(broker)) }
-        case .balanced(let elections): log.info("leadersBalanced", ["elections": elections])
-        case .electedUncleanly(let elections):
-            log.warn("uncleanElections", ["elections": elections])
-        case .tokensExpired(let count): log.info("tokensExpired", ["count": count])
-        case .deletedTopicsExpired(let count): log.info("deletedTopicsExpired", ["count": count])
-        case .undeleted(let name, let newName):
-            log.info("topicUndeleted", ["topic": name, "newName": newName])
-        case .undeletionFailed(let name, let cause):
-            log.warn("undeletionFailed", ["topic": name, "cause": cause])
-        }
     }
 }

@@ -13,15 +13,23 @@ package protocol MetadataLogWriter: AnyObject {
 
     /// Calls `completion` with true once a majority of the voters has confirmed that this node led `term` at `time` or
     /// later. Calls it with false if the leadership ends first.
-    func confirmLeadership(in term: Term, since time: Instant, _ completion: @escaping (Bool) -> Void)
+    func confirmLeadership(
+        in term: Term, since time: Instant, _ completion: @escaping (Bool) -> Void)
 
-    /// Appends control records with the new `kraft.version` and the voter set. Returns the offset of the last record.
-    func raiseKRaftVersion(to level: Int16) -> Result<Offset, ControllerError>
+    /// Appends control records with the new `kraft.version` and the voter set. `completion` receives the offset of the
+    /// last record before that record is reported as committed.
+    func raiseKRaftVersion(
+        to level: Int16, _ completion: @escaping (Result<Offset, ControllerError>) -> Void)
 
     /// Appends records in one operation. The records are reported as committed later, or never.
     ///
-    /// - Parameter versions: The record versions that every node of the cluster can read.
+    /// - Parameters:
+    ///   - versions: The record versions that every node of the cluster can read.
+    ///   - firstOffset: The offset that the first record must get, or nil if any offset is acceptable.
     /// - Returns: The offset of the last record, or nil if this node is not the leader in `term` or cannot write.
-    func append(_ records: [MetadataRecord], versions: MetadataRecordVersions, in term: Term)
+    func append(
+        _ records: [MetadataRecord], versions: MetadataRecordVersions, in term: Term,
+        at firstOffset: Offset?
+    )
         -> Offset?
 }

@@ -10,7 +10,7 @@ internal import ServerCore
 internal import Wire
 
 extension RequestScope {
-    /// Passes a quorum request to the Raft state machine on the metadata loop and sends its response.
+    /// Passes a quorum request to the Raft state machine on the quorum loop and sends its response.
     ///
     /// - Parameters:
     ///   - request: The Raft request, or nil if the message does not address the metadata partition.
@@ -59,12 +59,18 @@ extension RequestScope {
         _ completion: @escaping @Sendable (Raft.Response, SharedBytes) -> Void
     ) {
         let context = context
-        withControlPlane { controlPlane in
-            guard !controlPlane.quorum.isOverloaded else {
+        withQuorum { driver in
+            guard !driver.isOverloaded else {
                 context.closeConnection()
                 return
             }
-            controlPlane.quorum.received(request, clusterID: clusterID, respond: completion)
+            driver.received(request, clusterID: clusterID, respond: completion)
         }
+    }
+
+    /// Runs `body` on the quorum loop. Closes the connection if the shard is not connected to the quorum.
+    func withQuorum(_ body: @escaping @Sendable (RaftDriver) -> Void) {
+        guard let quorum = shard.quorum else { return context.closeConnection() }
+        quorum.driver.post(body)
     }
 }

@@ -36,13 +36,13 @@ enum DescribeQuorumHandler {
         let isMetadataPartition =
             request.topics.count == 1 && request.topics[0].topicName == QuorumProtocol.topic
             && request.topics[0].partitions.map(\.partitionIndex) == [0]
-        scope.shard.controlPlane?.run { controlPlane in
+        scope.withQuorum { driver in
             guard isMetadataPartition else {
                 context.respond(errorResponse(.unknownTopicOrPartition, request))
                 return
             }
-            let wallTime = controlPlane.loop.wallTime
-            guard let quorum = controlPlane.quorum.raft.description(wallTime: wallTime) else {
+            let wallTime = driver.loop.wallTime
+            guard let quorum = driver.raft.description(wallTime: wallTime) else {
                 // A Kafka broker looks for another controller only if the Envelope has the error.
                 if context.isForwarded {
                     context.redirect()

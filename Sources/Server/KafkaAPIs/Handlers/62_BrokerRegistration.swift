@@ -24,7 +24,8 @@ enum BrokerRegistrationHandler {
         }
         let nextOffset = driver.nextOffset
         var isDuplicate = false
-        driver.execute { controller, now throws(ControllerError) -> ControllerResult<BrokerEpoch> in
+        driver.execute(firstOffset: nextOffset) {
+            controller, now throws(ControllerError) -> ControllerResult<BrokerEpoch> in
             do throws(ControllerError) {
                 return try controller.registerBroker(registration, nextOffset: nextOffset, now: now)
             } catch {

@@ -1,8 +1,14 @@
+internal import Bytes
 internal import ClusterMembership
 internal import Controller
 internal import KRaftServer
 internal import Metadata
 internal import Model
+internal import Ports
+internal import RequestDispatch
+internal import RequestPipeline
+internal import ServerCore
+private import Synchronization
 internal import Wire
 internal import WireMessages
 
@@ -11,42 +17,95 @@ internal import WireMessages
 ///
 /// - v1: adds the offline log directories (KIP-858).
 /// - v2: adds the cordoned log directories (KIP-1066).
+///
+/// The controller handles every heartbeat. If it is too busy to respond, the quorum loop responds from the
+/// `BrokerSessionTable` instead.
 enum BrokerHeartbeatHandler {
+    /// The time after which the quorum loop responds in the controller's place.
+    private static let controllerWaitMax = Duration.milliseconds(100)
+
+    /// A heartbeat that receives the first response that either loop produces.
+    private final class PendingResponse: Sendable {
+        private let context: RequestContext
+        private let hasResponded = Atomic(false)
+
+        init(_ context: RequestContext) { self.context = context }
+
+        var isPending: Bool { !hasResponded.load(ordering: .relaxed) }
+
+        func send(_ response: BrokerHeartbeatResponse) {
+            if !hasResponded.exchange(true, ordering: .relaxed) { context.respond(response) }
+        }
+    }
+
+    static func handle(_ scope: RequestScope) throws(DecodeError) {
+        let request: BrokerHeartbeatRequest = try scope.request()
+        guard let quorum = scope.shard.quorum, let sessions = quorum.sessions else {
+            return scope.context.closeConnection()
+        }
+        // Remember the broker, because the loss of its heartbeat connection is the earliest sign that it has failed.
+        scope.connection?.heartbeatSender = BrokerID(request.brokerID)
+        let heartbeat = sessions.enqueue(parse(request), at: scope.shard.context.loop.clock)
+        let pending = PendingResponse(scope.context)
+        scope.withController { handle(heartbeat, of: request, $0, completion: pending.send) }
+        guard sessions.grant(for: heartbeat) != nil else { return }
+        scope.shard.context.loop.scheduleTimer(at: heartbeat.arrival + controllerWaitMax) {
+            guard pending.isPending else { return }
+            quorum.driver.post { driver in
+                guard let term = sessions.grant(for: heartbeat)?.term else { return }
+                driver.confirmLeadership(in: term, since: heartbeat.confirmationMin) {
+                    isConfirmed in
+                    guard isConfirmed, let grant = sessions.grant(for: heartbeat),
+                        grant.term == term
+                    else { return }
+                    pending.send(response(grant.reply, grant.committedOffset, to: request))
+                }
+            }
+        }
+    }
+
+    /// Passes a heartbeat to the controller. Call this on the metadata loop.
     static func handle(
-        _ request: BrokerHeartbeatRequest, version: Int16, _ driver: ControllerDriver,
-        completion: @escaping (BrokerHeartbeatResponse) -> Void
+        _ heartbeat: BrokerSessionTable.QueuedHeartbeat, of request: BrokerHeartbeatRequest,
+        _ driver: ControllerDriver, completion: @escaping (BrokerHeartbeatResponse) -> Void
     ) {
+        driver.heartbeat(heartbeat) { [unowned driver] outcome in
+            switch outcome {
+            case .success(let reply):
+                completion(response(reply, driver.image.position.lastOffset, to: request))
+            case .failure(let error): completion(BrokerHeartbeatResponse(errorCode: error.code))
+            }
+        }
+    }
+
+    static func parse(_ request: BrokerHeartbeatRequest) -> BrokerHeartbeat {
+        let fields = request.unknownTaggedFields
         var heartbeat = BrokerHeartbeat(
             broker: BrokerID(request.brokerID), epoch: BrokerEpoch(request.brokerEpoch),
             metadataOffset: Offset(request.currentMetadataOffset), wantsFence: request.wantFence,
             wantsShutdown: request.wantShutDown,
             offlineDirectories: request.offlineLogDirs.map { DirectoryID($0) },
             cordonedDirectories: request.cordonedLogDirs.map { $0.map { DirectoryID($0) } })
-        heartbeat.logEnds = MembershipFields.logEnds(in: request.unknownTaggedFields)
-        heartbeat.echoedProcessIDs = MembershipFields.echoedProcessIDs(
-            in: request.unknownTaggedFields)
-        let report = PeerReachabilityReport(in: request.unknownTaggedFields)
-        heartbeat.peers = report?.peers ?? [:]
-        heartbeat.requestsCommit = request.unknownTaggedFields.contains {
-            $0.tag == CommitRequest.field.tag
+        heartbeat.logEnds = MembershipFields.logEnds(in: fields)
+        heartbeat.echoedProcessIDs = MembershipFields.echoedProcessIDs(in: fields)
+        heartbeat.peers = PeerReachabilityReport(in: fields)?.peers ?? [:]
+        heartbeat.requestsCommit = fields.contains { $0.tag == CommitRequest.field.tag }
+        return heartbeat
+    }
+
+    private static func response(
+        _ reply: BrokerHeartbeatReply, _ committedOffset: Offset, to request: BrokerHeartbeatRequest
+    ) -> BrokerHeartbeatResponse {
+        var response = BrokerHeartbeatResponse()
+        response.isCaughtUp = reply.isCaughtUp
+        response.isFenced = reply.isFenced
+        response.shouldShutDown = reply.shouldShutDown
+        response.unknownTaggedFields += MembershipFields.fields(reply)
+        if PeerReachabilityReport(in: request.unknownTaggedFields) != nil {
+            let feedback = HeartbeatFeedback(
+                committedOffset: committedOffset, isUnreachable: reply.isUnreachable)
+            response.unknownTaggedFields.append(feedback.field)
         }
-        driver.heartbeat(heartbeat) { [unowned driver] outcome in
-            var response = BrokerHeartbeatResponse()
-            switch outcome {
-            case .success(let reply):
-                response.isCaughtUp = reply.isCaughtUp
-                response.isFenced = reply.isFenced
-                response.shouldShutDown = reply.shouldShutDown
-                response.unknownTaggedFields += MembershipFields.fields(reply)
-                if report != nil {
-                    let feedback = HeartbeatFeedback(
-                        committedOffset: driver.image.position.lastOffset,
-                        isUnreachable: reply.isUnreachable)
-                    response.unknownTaggedFields.append(feedback.field)
-                }
-            case .failure(let error): response.errorCode = error.code
-            }
-            completion(response)
-        }
+        return response
     }
 }

@@ -19,11 +19,7 @@ enum ControllerAPIs {
             entry(.alterPartition, 2...3, AlterPartitionHandler.handle),
             entry(.brokerRegistration, 0...4, BrokerRegistrationHandler.handle),
             APIEntry(.brokerHeartbeat, 0...2, on: [.controller]) { (scope) throws(DecodeError) in
-                let request: BrokerHeartbeatRequest = try scope.request()
-                // Remember the broker, because the loss of its heartbeat connection is the earliest sign that it has
-                // failed.
-                scope.connection?.heartbeatSender = BrokerID(request.brokerID)
-                scope.runOnController(request, BrokerHeartbeatHandler.handle)
+                try BrokerHeartbeatHandler.handle(scope)
             },
             entry(.allocateProducerIds, 0...0, AllocateProducerIdsHandler.handle),
             entry(.controllerRegistration, 0...0, ControllerRegistrationHandler.handle),

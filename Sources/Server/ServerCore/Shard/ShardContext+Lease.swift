@@ -27,7 +27,8 @@ extension ShardContext {
     ) {
         guard !isCancelled() else { return body(false) }
         guard !node.lease.isHeld(at: start) else { return body(true) }
-        let isSlow = node.lease.isRenewing(at: loop.now) || node.lease.awaitsNewController(at: loop.now)
+        let isSlow =
+            node.lease.isRenewing(at: loop.now) || node.lease.awaitsNewController(at: loop.now)
         let end = start + (isSlow ? LeadershipLease.renewalWaitMax : Self.leaseWaitMax)
         guard loop.now < end else { return body(false) }
         loop.scheduleTimer(at: min(loop.now + Self.leasePollInterval, end)) {

@@ -28,6 +28,7 @@ public final class SimulatedLoop: EventLoop, @unchecked Sendable {
     private var endOfTurn: [LoopTask] = []
     private var isWoken = false
     private var busyUntil = Instant.zero
+    private var stalledUntil = Instant.zero
     /// A callback that runs after each event loop iteration to inspect the node. It also runs after the iteration in
     /// which the process ended, because other nodes may have observed what the process did earlier in that iteration.
     package var afterTurn: (() -> Void)?
@@ -92,6 +93,11 @@ public final class SimulatedLoop: EventLoop, @unchecked Sendable {
 
     // MARK: Iterations
 
+    /// Delays the next iteration by `duration`, as if the previous iteration took that long.
+    package func stall(for duration: Duration) {
+        stalledUntil = max(stalledUntil, time.now + duration)
+    }
+
     private func timerDue(_ id: TimerID) {
         guard timers.contains(id) else { return }
         due.append(id)
@@ -107,6 +113,10 @@ public final class SimulatedLoop: EventLoop, @unchecked Sendable {
 
     private func turn() {
         guard process.mayRun(orLater: { self.turn() }) else { return }
+        guard time.now >= stalledUntil else {
+            time.schedule(at: stalledUntil) { self.turn() }
+            return
+        }
         isWoken = false
         time.trace.record(
             .turn, number, UInt64(postedWork.count), UInt64(due.count), at: time.now)

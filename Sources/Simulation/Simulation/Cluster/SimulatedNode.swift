@@ -177,27 +177,29 @@ public final class SimulatedNode: @unchecked Sendable {
         self.process = process
         disk.processStarts()
         let loopCount = threadCounts.nextLoopCount()
-        let loops = (0...loopCount + (hasListenerLoop ? 1 : 0)).map { index in
+        let loops = (0...loopCount + (hasListenerLoop ? 2 : 1)).map { index in
             SimulatedLoop(process, number: loopNumber(index))
         }
         let dataLoops = Array(loops[..<loopCount])
-        let metadataLoop = loops[loopCount]
+        let (metadataLoop, quorumLoop) = (loops[loopCount], loops[loopCount + 1])
         let world = NodeEnvironment(
             fileSystem: SimulatedFileSystem(disk, process),
             transport: SimulatedTransport(network, process),
             entropy: SimulatedEntropy(seed: entropy.next()), dataLoops: dataLoops,
-            metadataLoop: metadataLoop, controllerListenerLoop: hasListenerLoop ? loops.last : nil)
+            metadataLoop: metadataLoop,
+            controllerListenerLoop: hasListenerLoop ? loops.last : nil)
         timeline.add("node \(id.rawValue) starts, incarnation \(incarnation), \(loopCount) loops")
         do throws(StartError) {
             let server = try BrokerServer.start(
-                configuration, world: world, logging: logging(), metrics: metrics,
+                configuration, world: world, quorumLoop: quorumLoop, logging: logging(),
+                metrics: metrics,
                 processStats: { nil },
                 tieredStorage: objectStore?.backend(for: process, in: world, configuration),
                 mirroring: ClusterMirrorBackend(configure: { _, _ in [] }),
                 serving: { [weak self] in self?.isServing = true },
                 failed: { [weak self] cause in self?.failed(process, cause) })
             servers.append((server, loops))
-            if !isDuplicate { watch(server, dataLoops, metadataLoop) }
+            if !isDuplicate { watch(server, dataLoops, metadataLoop, quorumLoop) }
         } catch {
             failed(process, error.description)
         }
@@ -209,11 +211,25 @@ public final class SimulatedNode: @unchecked Sendable {
         loops[0].post { work(server) }
     }
 
-    /// Runs `work` at once on behalf of the metadata loop, if the node is running. `work` must change nothing.
-    func runOnMetadataLoop(_ work: (BrokerServer) -> Void) {
+    /// Runs `work` at once on behalf of the quorum loop, if the node is running. `work` must change nothing.
+    func runOnQuorumLoop(_ work: (BrokerServer) -> Void) {
         guard isRunning, let (server, loops) = servers.last else { return }
-        let metadataLoop = loops[loops.count - (hasListenerLoop ? 2 : 1)]
-        _ = time.run(as: metadataLoop) { work(server) }
+        _ = time.run(as: loops[loops.count - (hasListenerLoop ? 2 : 1)]) { work(server) }
+    }
+
+    /// True if the node's broker may acknowledge writes with `acks=1` on its own.
+    var holdsLease: Bool {
+        guard isRunning, let (server, loops) = servers.last else { return false }
+        var status: ShardStatus?
+        _ = time.run(as: loops[0]) { status = server.shardStatus(on: loops[0]) }
+        return status?.hasLease == true
+    }
+
+    /// Stalls only the metadata loop, as a very large change of the metadata does.
+    public func stallMetadataLoop(for duration: Duration) {
+        guard isRunning, let loops = servers.last?.loops else { return }
+        timeline.add("node \(id.rawValue)'s metadata loop stalls for \(duration.inMilliseconds) ms")
+        loops[loops.count - (hasListenerLoop ? 3 : 2)].stall(for: duration)
     }
 
     /// Returns the node's view of the cluster for the health model, or nil if the node is not running.
@@ -247,20 +263,27 @@ public final class SimulatedNode: @unchecked Sendable {
     }
 
     private func watch(
-        _ server: BrokerServer, _ dataLoops: [SimulatedLoop], _ metadataLoop: SimulatedLoop
+        _ server: BrokerServer, _ dataLoops: [SimulatedLoop], _ metadataLoop: SimulatedLoop,
+        _ quorumLoop: SimulatedLoop
     ) {
         let incarnation = InvariantChecker.Incarnation(node: id, number: incarnation)
         metadataLoop.afterTurn = { [unowned self] in observeMetadataLoop(at: server, incarnation) }
+        quorumLoop.afterTurn = { [unowned self] in observeQuorumLoop(at: server, incarnation) }
         for loop in dataLoops { watch(server, loop, incarnation) }
     }
 
-    private func observeMetadataLoop(
+    private func observeQuorumLoop(
         at server: BrokerServer, _ incarnation: InvariantChecker.Incarnation
     ) {
         let status = server.quorumStatus
         if self.incarnation == incarnation.number, isRunning { isController = status.isLeader }
         checker.observe(status, of: incarnation) { server.quorumVoters }
-        if status.isLeader, let wrong = server.controllerValidationError {
+    }
+
+    private func observeMetadataLoop(
+        at server: BrokerServer, _ incarnation: InvariantChecker.Incarnation
+    ) {
+        if let wrong = server.controllerValidationError {
             checker.report(.decisionsAreSound, "node \(id.rawValue): \(wrong)")
         }
         guard metadata?.position.lastOffset != server.metadataOffset else { return }

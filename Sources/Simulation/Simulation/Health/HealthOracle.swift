@@ -146,7 +146,7 @@ final class HealthOracle {
     /// was replaced.
     private var voters: [SimulatedNode?] {
         var keys: [ReplicaKey] = []
-        cluster.controller?.runOnMetadataLoop { keys = $0.quorumVoters }
+        cluster.controller?.runOnQuorumLoop { keys = $0.quorumVoters }
         return keys.map { key in
             cluster.nodes.first {
                 $0.id == key.id && [.zero, $0.directoryID].contains(key.directoryID)

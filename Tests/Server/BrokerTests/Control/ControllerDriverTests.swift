@@ -66,7 +66,18 @@ struct ControllerDriverTests {
         request.brokerID = broker
         request.brokerEpoch = epoch
         request.currentMetadataOffset = log.logEndOffset.rawValue - 1
-        BrokerHeartbeatHandler.handle(request, version: 1, driver, completion: completion)
+        let queued = driver.sessions.enqueue(BrokerHeartbeatHandler.parse(request), at: loop.now)
+        BrokerHeartbeatHandler.handle(queued, of: request, driver, completion: completion)
+    }
+
+    /// Records the arrival of a heartbeat of broker 5, which the controller does not handle yet.
+    private func enqueue(epoch: Int64, wantsFence: Bool = false)
+        -> BrokerSessionTable.QueuedHeartbeat
+    {
+        let request = BrokerHeartbeat(
+            broker: BrokerID(5), epoch: BrokerEpoch(epoch), metadataOffset: log.logEndOffset - 1,
+            wantsFence: wantsFence)
+        return driver.sessions.enqueue(request, at: loop.now)
     }
 
     /// Registers and unfences a broker, with everything committed.
@@ -132,6 +143,60 @@ struct ControllerDriverTests {
         loop.advance(.seconds(5))
         log.commit(to: driver)
         #expect(driver.image.broker(BrokerID(5))?.isFenced == false)
+    }
+
+    @Test func `the controller does not fence a broker whose heartbeat is still queued`() throws {
+        lead()
+        log.commit(to: driver)
+        let queued = enqueue(epoch: try start(5))
+        loop.advance(.seconds(5))
+        log.commit(to: driver)
+        #expect(driver.image.broker(BrokerID(5))?.isFenced == false)
+        #expect(driver.sessions.grant(for: queued)?.reply.isFenced == false)
+        driver.heartbeat(queued) { _ in }
+        loop.advance(.seconds(31))
+        log.commit(to: driver)
+        #expect(driver.image.broker(BrokerID(5))?.isFenced == true)
+    }
+
+    @Test func `a session grants no lease once the record that fences the broker is appended`()
+        throws
+    {
+        lead()
+        log.commit(to: driver)
+        let epoch = try start(5)
+        loop.advance(.milliseconds(2_100))
+        #expect(driver.image.broker(BrokerID(5))?.isFenced == false)
+        #expect(driver.sessions.grant(for: enqueue(epoch: epoch)) == nil)
+    }
+
+    @Test func `a session grants no lease while a request for fencing is queued`() throws {
+        lead()
+        log.commit(to: driver)
+        let epoch = try start(5)
+        let queued = [enqueue(epoch: epoch, wantsFence: true), enqueue(epoch: epoch)]
+        #expect(queued.allSatisfy { driver.sessions.grant(for: $0) == nil })
+    }
+
+    @Test func `the end of the term closes all sessions`() throws {
+        lead()
+        log.commit(to: driver)
+        let queued = enqueue(epoch: try start(5))
+        #expect(driver.sessions.grant(for: queued) != nil)
+        loseLeadership()
+        #expect(driver.sessions.grant(for: queued) == nil)
+    }
+
+    @Test func `a heartbeat of an open session does not wait for the commit of other changes`()
+        throws
+    {
+        lead()
+        log.commit(to: driver)
+        let epoch = try start(5)
+        createTopic("a") { _ in }
+        var errors: [ErrorCode] = []
+        heartbeat(5, epoch: epoch) { errors.append($0.errorCode) }
+        #expect(errors == [.none])
     }
 
     @Test func `the controller responds only after the records are committed`() throws {

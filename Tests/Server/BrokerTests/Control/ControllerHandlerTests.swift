@@ -53,7 +53,8 @@ struct ControllerHandlerTests {
         heartbeat.brokerID = 5
         heartbeat.brokerEpoch = epoch
         heartbeat.currentMetadataOffset = 1_000
-        BrokerHeartbeatHandler.handle(heartbeat, version: 2, driver) { _ in }
+        let queued = driver.sessions.enqueue(BrokerHeartbeatHandler.parse(heartbeat), at: .zero)
+        driver.heartbeat(queued) { _ in }
         var request = CreateTopicsRequest()
         var topic = CreateTopicsRequest.CreatableTopic()
         topic.name = "t"

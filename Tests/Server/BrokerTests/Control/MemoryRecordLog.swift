@@ -18,7 +18,9 @@ final class MemoryRecordLog: MetadataLogWriter {
     }
     private var confirmations: [(term: Term, since: Instant, completion: (Bool) -> Void)] = []
 
-    func confirmLeadership(in term: Term, since time: Instant, _ completion: @escaping (Bool) -> Void) {
+    func confirmLeadership(
+        in term: Term, since time: Instant, _ completion: @escaping (Bool) -> Void
+    ) {
         confirmations.append((term, time, completion))
         completeConfirmations()
     }
@@ -33,14 +35,17 @@ final class MemoryRecordLog: MetadataLogWriter {
         }
     }
 
-    func raiseKRaftVersion(to level: Int16) -> Result<Offset, ControllerError> {
-        .failure(ControllerError(.invalidUpdateVersion, "this log has no voters"))
+    func raiseKRaftVersion(
+        to level: Int16, _ completion: @escaping (Result<Offset, ControllerError>) -> Void
+    ) {
+        completion(.failure(ControllerError(.invalidUpdateVersion, "this log has no voters")))
     }
 
     var quorumMembership = QuorumMembership(kraftVersion: 1, voters: [BrokerID(1)])
 
     func append(
-        _ records: [MetadataRecord], versions: MetadataRecordVersions, in term: Term
+        _ records: [MetadataRecord], versions: MetadataRecordVersions, in term: Term,
+        at firstOffset: Offset?
     ) -> Offset? {
         guard term == leadingTerm else { return nil }
         logEndOffset = logEndOffset + Int64(records.count)

@@ -14,7 +14,7 @@ struct MetadataSnapshotTests {
         var bytes: Int64 = 0
         var writing: [(image: MetadataImage, done: (Bool) -> Void)] = []
 
-        func committedBytes(from offset: Offset) -> Int64 { bytes }
+        var bytesSinceSnapshot: Int64 { bytes }
 
         func writeSnapshot(of image: MetadataImage, completion: @escaping (Bool) -> Void) {
             writing.append((image, completion))

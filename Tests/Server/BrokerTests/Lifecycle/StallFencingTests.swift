@@ -9,7 +9,9 @@ struct StallFencingTests {
         isStillStalled: Bool
     ) {
         var state = StallFencing.healthy
-        for _ in 0..<2 { state.storageChecked(isStalled: true, isFenced: false, hasActivePeer: true) }
+        for _ in 0..<2 {
+            state.storageChecked(isStalled: true, isFenced: false, hasActivePeer: true)
+        }
         #expect(state == .requestingCommit)
         let needsCheck = state.commitConfirmed()
         #expect(needsCheck)

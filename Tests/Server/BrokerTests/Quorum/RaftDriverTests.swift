@@ -14,11 +14,11 @@ struct RaftDriverTests {
         let quorum = try VirtualQuorum(1)
         try quorum.start(0)
         quorum.loop.run(.seconds(1)) { quorum.leader != nil }
-        let driver = try #require(quorum.members[0].driver)
+        let client = try #require(quorum.members[0].client)
         for name in ["a", "b", "c"] {
-            _ = try driver.propose(
+            _ = try client.propose(
                 [RecordingQuorumListener.record(name), RecordingQuorumListener.record(name)],
-                in: driver.raft.term)
+                in: client.raft.term)
         }
         #expect(quorum.members[0].listener.names == [], "Records commit only after a sync.")
         quorum.loop.run(.milliseconds(100))
@@ -34,21 +34,17 @@ struct RaftDriverTests {
         let quorum = try VirtualQuorum(3)
         for index in 0..<3 {
             try quorum.start(index)
-            let driver = try #require(quorum.members[index].driver)
+            let client = try #require(quorum.members[index].client)
             let listener = quorum.members[index].listener
-            listener.onActive = { term in
-                let end = driver.append(
-                    [RecordingQuorumListener.record("first")], versions: .newest, in: term)
-                #expect(end != nil && driver.raft.log.end == driver.logEndOffset)
+            func append(_ name: String, in term: Term) {
+                let record = RecordingQuorumListener.record(name)
+                let last = client.append([record], versions: .newest, in: term, at: nil)
+                #expect(last?.next == client.logEndOffset)
             }
+            listener.onActive = { append("first", in: $0) }
             listener.onCommit = { batch in
-                guard driver.raft.isLeader, listener.names == ["first"] else { return }
-                #expect(
-                    driver.append(
-                        [RecordingQuorumListener.record("second")], versions: .newest,
-                        in: driver.raft.term)
-                        != nil)
-                #expect(driver.raft.log.end == driver.logEndOffset, "Raft sees the append at once.")
+                guard let term = listener.activeIn, listener.names == ["first"] else { return }
+                append("second", in: term)
             }
         }
         quorum.loop.run(.seconds(5)) { quorum.members.allSatisfy { $0.listener.names.count == 2 } }
@@ -62,7 +58,7 @@ struct RaftDriverTests {
         let first = try #require(quorum.leader)
         let driver = try #require(quorum.members[first].driver)
         for name in ["a", "b", "c"] {
-            _ = try driver.propose([RecordingQuorumListener.record(name)], in: driver.raft.term)
+            try quorum.propose(name, to: driver)
         }
         quorum.loop.run(.milliseconds(100))
         for member in quorum.members { #expect(member.listener.names == ["a", "b", "c"]) }
@@ -73,13 +69,13 @@ struct RaftDriverTests {
         let second = try #require(quorum.leader)
         #expect(quorum.loop.now - killed < .milliseconds(500))
         let successor = try #require(quorum.members[second].driver)
-        _ = try successor.propose([RecordingQuorumListener.record("d")], in: successor.raft.term)
+        try quorum.propose("d", to: successor)
 
         try quorum.start(first)
         quorum.loop.run(.seconds(3))
         for member in quorum.members { #expect(member.listener.names == ["a", "b", "c", "d"]) }
-        #expect(throws: RaftDriver.ProposeError.self) {
-            try quorum.members[first].driver?.propose(
+        #expect(throws: RaftClient.ProposeError.self) {
+            try quorum.members[first].client?.propose(
                 [RecordingQuorumListener.record("x")], in: Term(1))
         }
     }
@@ -94,14 +90,14 @@ struct RaftDriverTests {
         let driver = try #require(quorum.members[leader].driver)
         let names = (0..<50).map { "record \($0)" }
         for name in names.prefix(25) {
-            _ = try driver.propose([RecordingQuorumListener.record(name)], in: driver.raft.term)
+            try quorum.propose(name, to: driver)
         }
         quorum.loop.run(.milliseconds(100))
         driver.retention = SnapshotRetention(bytesMax: 0, age: nil)
         quorum.takeSnapshot(leader)
         quorum.loop.run(.milliseconds(50))
         for name in names.suffix(25) {
-            _ = try driver.propose([RecordingQuorumListener.record(name)], in: driver.raft.term)
+            try quorum.propose(name, to: driver)
         }
         quorum.loop.run(.milliseconds(100))
         quorum.takeSnapshot(leader)
@@ -135,7 +131,7 @@ struct RaftDriverTests {
         let driver = try #require(quorum.members[leader].driver)
         driver.retention = SnapshotRetention(bytesMax: 0, age: nil)
         for name in ["a", "b"] {
-            _ = try driver.propose([RecordingQuorumListener.record(name)], in: driver.raft.term)
+            try quorum.propose(name, to: driver)
             quorum.loop.run(.milliseconds(100))
             quorum.takeSnapshot(leader)
             quorum.loop.run(.milliseconds(50))
@@ -164,7 +160,7 @@ struct RaftDriverTests {
         quorum.loop.run(.seconds(1)) { quorum.leader != nil }
         let member = quorum.members[0]
         let driver = try #require(member.driver)
-        _ = try driver.propose([RecordingQuorumListener.record("a")], in: driver.raft.term)
+        try quorum.propose("a", to: driver)
         quorum.loop.run(.milliseconds(100))
         member.disk.fault = { operation, path in
             operation == "write" && path.hasSuffix(".part") ? .noSpace : nil
@@ -192,8 +188,7 @@ struct RaftDriverTests {
         let others = (0..<3).filter { $0 != first }
         for index in others { quorum.kill(index) }
         for _ in 0..<20 {
-            _ = deposed.append(
-                [RecordingQuorumListener.record("lost")], versions: .newest, in: deposed.raft.term)
+            try quorum.propose("lost", to: deposed)
         }
         quorum.loop.run(.milliseconds(100))
         quorum.kill(first)
@@ -202,7 +197,7 @@ struct RaftDriverTests {
         quorum.loop.run(.seconds(5)) { quorum.leader != nil }
         let second = try #require(quorum.leader)
         let successor = try #require(quorum.members[second].driver)
-        _ = try successor.propose([RecordingQuorumListener.record("a")], in: successor.raft.term)
+        try quorum.propose("a", to: successor)
         quorum.loop.run(.milliseconds(100))
         quorum.takeSnapshot(second)
         quorum.loop.run(.milliseconds(100))
@@ -213,7 +208,7 @@ struct RaftDriverTests {
         quorum.members[first].disk.write(bytes, to: path)
 
         try quorum.start(first)
-        _ = try successor.propose([RecordingQuorumListener.record("b")], in: successor.raft.term)
+        try quorum.propose("b", to: successor)
         quorum.loop.run(.seconds(3))
         for member in quorum.members { #expect(member.listener.names == ["a", "b"]) }
     }
@@ -275,8 +270,7 @@ struct RaftDriverTests {
         let driver = try #require(quorum.members[first].driver)
         var hasHandedOver = false
         let began = quorum.loop.now
-        driver.handle { raft, now, effects in raft.shutDown(now: now, &effects) }
-        driver.whenHandedOver { hasHandedOver = true }
+        driver.shutDown { hasHandedOver = true }
         quorum.loop.run(.seconds(5)) { hasHandedOver && quorum.leader != nil }
         #expect(hasHandedOver)
         #expect(quorum.leader != first)
@@ -302,10 +296,10 @@ struct RaftDriverTests {
         }
         for step in 0..<250 {
             quorum.loop.run(.milliseconds(random.nextInt(40)))
-            if let leader = quorum.leader, let driver = quorum.members[leader].driver {
-                _ = driver.append(
+            if let leader = quorum.leader, let client = quorum.members[leader].client {
+                _ = client.append(
                     [RecordingQuorumListener.record("\(step)")], versions: .newest,
-                    in: driver.raft.term)
+                    in: client.raft.term, at: nil)
             }
             quorum.loop.run(.milliseconds(random.nextInt(5)))
             check()
@@ -329,10 +323,7 @@ struct RaftDriverTests {
         quorum.loop.run(.seconds(5))
         let leader = try #require(quorum.leader)
         let driver = try #require(quorum.members[leader].driver)
-        #expect(
-            driver.append(
-                [RecordingQuorumListener.record("last")], versions: .newest, in: driver.raft.term)
-                != nil)
+        try quorum.propose("last", to: driver)
         quorum.loop.run(.seconds(1))
         check()
         #expect(committed.count > 5)

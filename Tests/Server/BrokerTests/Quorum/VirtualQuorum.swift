@@ -48,7 +48,9 @@ final class RecordingQuorumListener: QuorumListener {
         if leadership.leader == nil { activeIn = nil }
     }
 
-    func leadershipActive(in term: Term, after predecessor: PreviousLeaderExit?) {
+    func leadershipActive(
+        in term: Term, after predecessor: PreviousLeaderExit?, wipedVoters: [BrokerID]
+    ) {
         activeIn = term
         onActive?(term)
     }
@@ -70,6 +72,7 @@ final class VirtualQuorum {
     struct Member {
         let disk: MemoryFileSystem
         var driver: RaftDriver?
+        var client: RaftClient?
         var listener = RecordingQuorumListener()
         var flusher: VirtualFlusher
         var isWriting = false
@@ -142,9 +145,12 @@ final class VirtualQuorum {
         let driver = try RaftDriver(
             node: node,
             store: try MetadataStore(directory: "/data", fileSystem: disk, now: loop.wallTime),
-            flusher: members[index].flusher, configuration: configuration, seed: starts)
-        driver.listener = members[index].listener
-        driver.failed = { Issue.record("node \(index + 1) failed: \($0)") }
+            flusher: members[index].flusher, configuration: configuration, loop: loop, seed: starts)
+        let client = RaftClient(driver)
+        members[index].client = client
+        driver.snapshotFlusher = members[index].flusher
+        client.listener = members[index].listener
+        client.failed = { Issue.record("node \(index + 1) failed: \($0)") }
         members[index].driver = driver
         network.servers[port(index)] = { [weak driver] frame, reply in
             guard let driver else { return }
@@ -159,7 +165,7 @@ final class VirtualQuorum {
         network.kill(port(index))
         members[index].flusher.isDead = true
         members[index].driver?.stop()
-        members[index].driver = nil
+        (members[index].driver, members[index].client) = (nil, nil)
         members[index].disk.crash(keepEverything: !losingPower)
     }
 
@@ -168,7 +174,8 @@ final class VirtualQuorum {
     func takeSnapshot(_ index: Int) {
         guard let driver = members[index].driver, !members[index].isWriting else { return }
         let listener = members[index].listener
-        guard listener.position.lastOffset.next > driver.newestSnapshotEnd else { return }
+        guard listener.position.lastOffset.next > driver.raft.log.latestSnapshot?.id.offset ?? .zero
+        else { return }
         let names = listener.names
         members[index].isWriting = true
         driver.writeSnapshot(at: listener.position) { [weak self] isWritten in
@@ -177,6 +184,12 @@ final class VirtualQuorum {
         } of: {
             names.map(RecordingQuorumListener.record)
         }
+    }
+
+    /// Appends a record through the client of `driver`, in the driver's current term.
+    func propose(_ name: String, to driver: RaftDriver) throws {
+        let client = try #require(members.first { $0.driver === driver }?.client)
+        _ = try client.propose([RecordingQuorumListener.record(name)], in: driver.raft.term)
     }
 
     var leader: Int? {

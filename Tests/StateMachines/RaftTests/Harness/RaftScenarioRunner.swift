@@ -68,7 +68,9 @@ struct RaftScenarioRunner {
         case "state": describeAll()
         case "confirm": cluster.apply(node) { $0.requestConfirmation(now: $1, &$2) }
         case "confirmed":
-            let age = cluster.nodes[node].raft?.confirmedAt.map { cluster.now - min($0, cluster.now) }
+            let age = cluster.nodes[node].raft?.confirmedAt.map {
+                cluster.now - min($0, cluster.now)
+            }
             let text = age.map { "was confirmed \($0.inMilliseconds) ms ago" } ?? "is not confirmed"
             cluster.transcript.append("\(node + 1) \(text)")
         case "voters-known":

@@ -4,6 +4,17 @@ package import Model
 internal import WireMessages
 
 extension BrokerLifecycleManager {
+    /// The part of the metadata loop's state that heartbeats report.
+    struct MetadataProgress: Sendable {
+        /// The metadata offset that all shards have applied. The offset that the quorum loop has fetched would let a
+        /// fenced broker regain its lease while it still leads partitions that it has lost.
+        var appliedOffset = Offset.none
+        /// The cordoned log directories, or nil if `metadata.version` does not support them (KIP-1066).
+        var cordonedDirectories: [DirectoryID]?
+        /// True if every shard has applied a metadata image in which this broker is unfenced.
+        var isUnfencedOnAllShards = false
+    }
+
     /// The contents of this broker's BrokerRegistration request.
     package struct Registration {
         package let brokerID: BrokerID
@@ -33,26 +44,26 @@ extension BrokerLifecycleManager {
             self.directories = directories
         }
 
-    /// Returns the BrokerRegistration request, without the tagged fields.
-    func makeRequest() -> BrokerRegistrationRequest {
-        var request = BrokerRegistrationRequest(
-            brokerID: brokerID.rawValue, clusterID: clusterID,
-            incarnationID: incarnationID,
-            listeners: endpoints.map {
-                BrokerRegistrationRequest.Listener(
-                    name: $0.listener, host: $0.host, port: $0.port,
-                    securityProtocol: $0.securityProtocol.rawValue)
-            },
-            features: features.map {
-                BrokerRegistrationRequest.Feature(
-                    name: $0.name, minSupportedVersion: $0.levels.lowerBound,
-                    maxSupportedVersion: $0.levels.upperBound)
-            }, rack: rack, logDirs: directories.map(\.uuid))
-        if previousRun?.isCleanShutdown == true {
-            request.previousBrokerEpoch = previousEpoch.rawValue
+        /// Returns the BrokerRegistration request, without the tagged fields.
+        func makeRequest() -> BrokerRegistrationRequest {
+            var request = BrokerRegistrationRequest(
+                brokerID: brokerID.rawValue, clusterID: clusterID,
+                incarnationID: incarnationID,
+                listeners: endpoints.map {
+                    BrokerRegistrationRequest.Listener(
+                        name: $0.listener, host: $0.host, port: $0.port,
+                        securityProtocol: $0.securityProtocol.rawValue)
+                },
+                features: features.map {
+                    BrokerRegistrationRequest.Feature(
+                        name: $0.name, minSupportedVersion: $0.levels.lowerBound,
+                        maxSupportedVersion: $0.levels.upperBound)
+                }, rack: rack, logDirs: directories.map(\.uuid))
+            if previousRun?.isCleanShutdown == true {
+                request.previousBrokerEpoch = previousEpoch.rawValue
+            }
+            return request
         }
-        return request
-    }
     }
 }
 

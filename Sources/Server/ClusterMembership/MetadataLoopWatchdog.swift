@@ -1,0 +1,64 @@
+internal import Model
+internal import Ports
+internal import Telemetry
+
+/// The detector of a hung metadata loop. Confined to the quorum loop.
+///
+/// Raft and the heartbeats continue while the metadata loop is busy, so a node with a hung metadata loop would keep the
+/// quorum's leadership and its partitions for ever (decision 0510). The watchdog counts its own timer ticks, so a pause
+/// of the whole process does not count as a hang.
+final class MetadataLoopWatchdog {
+    private static let tickInterval = Duration.seconds(1)
+    /// The number of ticks without a response after which the loop first counts as hung.
+    static let initialTickLimit = 60
+    /// The limit doubles after each hang up to this value, so that slow work is not abandoned and repeated for ever.
+    private static let tickLimitMax = 600
+
+    private let loop: any EventLoop
+    private let metadataLoop: any EventLoop
+    private let log: Log
+    private let changed: (_ isHung: Bool) -> Void
+    private var tickLimit = initialTickLimit
+    /// The number of ticks since the unanswered probe was posted, or nil if no probe is pending.
+    private var pendingTicks: Int?
+
+    init(
+        loop: any EventLoop, metadataLoop: any EventLoop, log: Log,
+        changed: @escaping (_ isHung: Bool) -> Void
+    ) {
+        (self.loop, self.metadataLoop, self.log, self.changed) = (loop, metadataLoop, log, changed)
+    }
+
+    func start() {
+        loop.scheduleTimer(at: loop.now + Self.tickInterval) { [weak self] in
+            self?.tick()
+            self?.start()
+        }
+    }
+
+    private func tick() {
+        guard let ticks = pendingTicks else {
+            pendingTicks = 0
+            let me = LoopBound(self, on: loop)
+            return metadataLoop.post { me.post { $0.probeAnswered() } }
+        }
+        pendingTicks = ticks + 1
+        guard ticks + 1 == tickLimit else { return }
+        log.error(
+            "metadataLoopHung",
+            [
+                "duration": Self.tickInterval * tickLimit,
+                "cause":
+                    "The thread that applies metadata does not respond. This node gives up the quorum's "
+                    + "leadership and stops its heartbeats until the thread continues.",
+            ])
+        changed(true)
+    }
+
+    private func probeAnswered() {
+        guard let ticks = pendingTicks.take(), ticks >= tickLimit else { return }
+        tickLimit = min(tickLimit * 2, Self.tickLimitMax)
+        log.info("metadataLoopResumed", ["duration": Self.tickInterval * ticks])
+        changed(false)
+    }
+}

@@ -1,0 +1,69 @@
+internal import Bytes
+internal import LogStorage
+internal import Model
+private import Synchronization
+
+/// The encoded batches that the controller has appended and that the quorum loop has not written yet, like Kafka's
+/// `BatchAccumulator`. The queue assigns the offsets, so the controller never waits for the quorum loop. Thread-safe.
+///
+/// The controller applies its records as soon as the queue has accepted them. The queue therefore drops batches only
+/// when the term ends.
+final class AppendQueue: Sendable {
+    /// The size at which the queue rejects further appends.
+    static let bytesMax = 32 << 20
+
+    enum Rejection: Error, Equatable {
+        case notLeader
+        /// Raft has written control records at the offset for which the batches were encoded.
+        case offsetTaken
+        /// The queue has reached `bytesMax`, or its batches could not be written because the disk is full.
+        case full
+    }
+
+    private struct State {
+        /// The term in which this node is the active leader, or nil.
+        var term: Term?
+        var nextOffset = Offset.zero
+        var batches: [SharedBytes] = []
+        var bytes = 0
+        var isDiskFull = false
+    }
+
+    private let state = Mutex(State())
+
+    /// The offset that the next appended record will get.
+    var nextOffset: Offset { state.withLock { $0.nextOffset } }
+
+    /// Adds batches whose records have the offsets `offsets`.
+    func add(_ batches: [SharedBytes], at offsets: Range<Offset>, in term: Term) throws(Rejection) {
+        try state.withLock { (state) throws(Rejection) in
+            guard state.term == term else { throw .notLeader }
+            guard state.bytes < Self.bytesMax, !state.isDiskFull else { throw .full }
+            guard state.nextOffset == offsets.lowerBound else { throw .offsetTaken }
+            state.batches += batches
+            state.bytes += batches.reduce(0) { $0 + $1.count }
+            state.nextOffset = offsets.upperBound
+        }
+    }
+
+    /// Empties the queue. Afterwards it accepts appends in `term`, or no appends if `term` is nil.
+    func reset(term: Term?, nextOffset: Offset) {
+        state.withLock { $0 = State(term: term, nextOffset: nextOffset) }
+    }
+
+    /// Passes the queued batches and the offset that follows them to `write`, and removes them unless `write` throws.
+    ///
+    /// `write` may add control records, and returns the new end of the log. It runs under the lock, so that no append
+    /// can take the offsets of these control records.
+    func drain(_ write: ([SharedBytes], _ nextOffset: Offset) throws(LogError) -> Offset)
+        throws(LogError)
+    {
+        try state.withLock { (state) throws(LogError) in
+            state.isDiskFull = !state.batches.isEmpty
+            let end = try write(state.batches, state.nextOffset)
+            state = State(term: state.term, nextOffset: end)
+        }
+    }
+
+    var isEmpty: Bool { state.withLock { $0.batches.isEmpty } }
+}
