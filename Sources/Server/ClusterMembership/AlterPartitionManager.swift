@@ -129,6 +129,7 @@ final class AlterPartitionManager {
                 results[PartitionKey(TopicID(topic.topicID), partition.partitionIndex)] = partition
             }
         }
+        defer { node.log.writeSummaries() }
         for proposal in sent {
             guard let data = results[proposal.key] else {
                 requeue([proposal])
@@ -139,8 +140,10 @@ final class AlterPartitionManager {
                 requeue([proposal])
             case let outcome:
                 if data.errorCode != .none {
-                    node.log.info(
-                        "isrChangeRejected", ["partition": proposal.key, "cause": data.errorCode])
+                    _ = node.log.addToSummary(
+                        "isrChangeRejected", ["cause": data.errorCode],
+                        partition: "\(proposal.key)",
+                        totals: [:])
                 }
                 notifyShard(proposal, outcome)
             }
