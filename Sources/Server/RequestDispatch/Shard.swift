@@ -69,6 +69,7 @@ package final class Shard {
         replicaManager.peers = group.replicaManagers
         appender.peers = group.appenders
         fetchSessions.peers = group.fetchSessions
+        fetchSessions.budget = group.fetchSessionBudget
         coordinatorManager.peers = group.coordinatorManagers
         shares.peers = group.shares
         mirrorManager.peers = group.mirrorManagers
@@ -89,6 +90,7 @@ package final class Shard {
         context.recordLiveness()
         context.loop.scheduleTimer(at: context.loop.now + PartitionGauges.interval) { [self] in
             gauges.count(replicaManager, fetcherManager, fetchSessions)
+            fetchSessions.evictUnusedSessions()
             replicaManager.checkSlowReplicas()
             coordinatorManager.updateGauges()
             shares.updateGauges()

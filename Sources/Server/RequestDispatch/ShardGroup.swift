@@ -13,6 +13,7 @@ package struct ShardGroup: Sendable {
     let replicaManagers: [LoopBound<ReplicaManager>]
     let appenders: [LoopBound<RecordAppender>]
     let fetchSessions: [LoopBound<FetchSessionManager>]
+    let fetchSessionBudget: FetchSessionBudget
     let coordinatorManagers: [LoopBound<CoordinatorManager>]
     let shares: [LoopBound<SharePartitionManager>]
     let mirrorManagers: [LoopBound<MirrorManager>]
@@ -29,6 +30,7 @@ package struct ShardGroup: Sendable {
         replicaManagers = bind { $0.replicaManager }
         appenders = bind { $0.appender }
         fetchSessions = bind { $0.fetchSessions }
+        fetchSessionBudget = FetchSessionBudget(shardCount: all.count)
         coordinatorManagers = bind { $0.coordinatorManager }
         shares = bind { $0.shares }
         mirrorManagers = bind { $0.mirrorManager }

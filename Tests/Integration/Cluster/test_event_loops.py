@@ -3,12 +3,17 @@
 import glob
 import re
 import time
+import unittest
+import uuid
 
+import kafka.protocol.consumer as consumer
 from confluent_kafka import Producer, TopicPartition
 
 from support.checker import Load, check, read_all
 from support.clients.group_case import RECORDS, GroupCase
-from support.cluster import run
+from support.clients.raw_client import RawClient
+from support.clients.request_specs import RequestSpec
+from support.cluster import Cluster, run
 
 LOOPS = 8
 # Two partitions for each loop.
@@ -127,3 +132,45 @@ class EightLoops(GroupCase):
             values = [value for _, value in read_all(self.cluster.bootstrap, "states", partition)]
             self.assertNotIn(versions[0], values)
             self.assertEqual(values[-1], versions[-1])
+
+
+class FetchSessionLimits(unittest.TestCase):
+    def open_session(self, connection):
+        """Requests a consumer's fetch session, and returns its ID or 0."""
+        partition = consumer.FetchRequest.FetchTopic.FetchPartition(
+            partition=0,
+            current_leader_epoch=-1,
+            fetch_offset=0,
+            last_fetched_epoch=-1,
+            log_start_offset=-1,
+            partition_max_bytes=1000,
+        )
+        topic = consumer.FetchRequest.FetchTopic(topic="orders", topic_id=uuid.UUID(int=0), partitions=[partition])
+        request = consumer.FetchRequest(
+            max_wait_ms=0,
+            min_bytes=0,
+            max_bytes=1000,
+            isolation_level=0,
+            session_id=0,
+            session_epoch=0,
+            topics=[topic],
+            forgotten_topics_data=[],
+            rack_id="",
+        )
+        spec = RequestSpec(consumer.FetchRequest, consumer.FetchResponse, lambda _: request, None)
+        return connection.call_spec(spec, 12).session_id
+
+    def test_consumers_get_all_configured_sessions_on_one_loop_while_followers_have_more_sessions(self):
+        cluster = Cluster(2, num_event_loops=LOOPS, max_incremental_fetch_session_cache_slots=2)
+        self.addCleanup(cluster.stop)
+        cluster.start()
+        assignment = ",".join(["1:2"] * PARTITIONS)
+        topic = ["--topic", "orders", "--replica-assignment", assignment]
+        run("topics", "--bootstrap-server", cluster.bootstrap, "--create", *topic)
+        deadline = time.monotonic() + 60
+        while f"numincrementalfetchsessions {LOOPS}\n" not in cluster.nodes[1].metrics():
+            self.assertLess(time.monotonic(), deadline, "the follower has no session for each loop")
+            time.sleep(0.1)
+        connection = RawClient(cluster.port(1))
+        self.addCleanup(connection.close)
+        self.assertEqual([self.open_session(connection) != 0 for _ in range(3)], [True, True, False])

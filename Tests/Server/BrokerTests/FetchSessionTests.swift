@@ -105,36 +105,28 @@ struct FetchSessionTests {
         random: UInt64
     ) {
         for index in 0..<3 {
-            var cache = FetchSessionCache(slots: 1, shardIndex: index, shardCount: 3)
+            var cache = FetchSessionCache(shardIndex: index, shardCount: 3)
             var next = random
             let session = cache.open(isFollower: false, usesTopicIDs: true, now: .zero) {
                 defer { next &+= 1 }
                 return next
             }
-            #expect(cache.owner(of: session?.id ?? 0) == index)
+            #expect(cache.owner(of: session.id) == index)
         }
     }
 
-    @Test
-    func `a full fetch session cache evicts only old sessions, unless a follower needs the slot`() {
-        var cache = FetchSessionCache(slots: 2)
+    @Test func `eviction removes only the unused sessions of the requested kind`() {
+        var cache = FetchSessionCache()
         var next: UInt64 = 0
-        func open(_ isFollower: Bool, _ seconds: Int64) -> Int32? {
-            cache.open(
-                isFollower: isFollower, usesTopicIDs: true,
-                now: Instant(nanoseconds: seconds * 1_000_000_000)
+        for (isFollower, seconds) in [(false, 0), (true, 0), (false, 100)] {
+            _ = cache.open(
+                isFollower: isFollower, usesTopicIDs: true, now: .zero + .seconds(seconds)
             ) {
                 next += 1
                 return next
-            }?.id
+            }
         }
-        let first = open(false, 0)
-        #expect(first == 1)
-        #expect(open(false, 1) == 2)
-        #expect(open(false, 2) == nil)
-        #expect(open(true, 3) == 3)
-        #expect(cache[1] == nil)
-        #expect(open(false, 500) == 4)
-        #expect(cache.evictions == 2)
+        cache.evictUnused(ofFollowers: false, now: .zero + .seconds(121))
+        #expect([1, 2, 3].map { cache[$0] != nil } == [false, true, true])
     }
 }

@@ -50,7 +50,7 @@ extension SettingTables {
             ),
             .int(
                 "max.incremental.fetch.session.cache.slots", 1000, valid: .atLeast(0),
-                "Maximum number of incremental fetch sessions."),
+                "Maximum number of incremental fetch sessions of consumers."),
             .int(
                 "max.request.partition.size.limit", 2000, valid: .atLeast(1),
                 "Maximum number of partitions in a DescribeTopicPartitions response."),

@@ -3,7 +3,7 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// Limits on the partitions that fetch sessions cache.
+/// The node-wide limits on fetch sessions and on the partitions that they cache.
 ///
 /// A session outlives its requests and grows with each of them. A client whose session exceeds a limit loses the
 /// session and continues with full fetch requests, as it does when the cache has no free slot (KIP-227).
@@ -11,14 +11,43 @@ enum FetchSessionLimits {
     /// The maximum number of partitions in a consumer's session that are unknown to the broker. They may be new or
     /// deleted.
     static let unknownPartitionsMax = 1_000
-    /// The maximum total number of partitions in a broker's fetch sessions. Beyond it, consumers get no session. The
-    /// limit for followers is twice as high.
+    /// The maximum total number of partitions in the fetch sessions of a broker's consumers.
+    /// Followers may use the remainder up to twice this number.
     static let partitionsMax = 500_000
+    /// The number of followers' sessions for each log directory of each registered broker. A follower has a session for
+    /// each of its event loops and log directories, at most 32 loops, and leaves its sessions behind when it restarts.
+    static let followerSlotsPerDirectory = 64
     /// The length of the longest valid topic name.
     static let nameBytesMax = 249
 }
 
 extension FetchSessionManager {
+    /// Returns true if `reader` is a follower with the current epoch of a registered broker.
+    func hasCurrentEpoch(_ reader: FetchClient) -> Bool {
+        guard case .follower(let id, let epoch) = reader else { return false }
+        return context.image.broker(id)?.epoch == epoch
+    }
+
+    /// Returns true if the node can open another session for a follower, or for another client.
+    func hasFreeSlot(forFollower isFollower: Bool) -> Bool {
+        let slots =
+            isFollower
+            ? context.image.allBrokers.reduce(0) { $0 + max(1, $1.directories.count) }
+                * FetchSessionLimits.followerSlotsPerDirectory
+            : context.node.fetchSessionSlots
+        return budget.total(ofFollowers: isFollower).sessions < slots
+    }
+
+    /// Evicts this loop's unused sessions of each kind for which the node has no free slot. Every loop calls this
+    /// periodically, because the client that needs a slot may be connected to another loop.
+    package func evictUnusedSessions() {
+        for isFollower in [false, true]
+        where sessions.count > 0 && !hasFreeSlot(forFollower: isFollower) {
+            sessions.evictUnused(ofFollowers: isFollower, now: context.loop.now)
+            publishUsage()
+        }
+    }
+
     /// Returns true if a fetch session may cache the partitions `added` in addition to `cached`. Otherwise increments
     /// the request limit metric and returns false.
     func sessionMayCache(
@@ -36,9 +65,10 @@ extension FetchSessionManager {
         let unknown = isFollower ? [] : added.filter(isUnknown)
         let consumerMax = min(
             FetchSessionLimits.partitionsMax, context.node.memory.fetchSessionPartitionsMax)
-        let nodeMax = consumerMax * (isFollower ? 2 : 1)
+        let consumerCount = budget.total(ofFollowers: false).partitions + added.count
         let isAllowed =
-            sessions.partitionCount + added.count <= nodeMax / context.node.world.dataLoops.count
+            (isFollower || consumerCount <= consumerMax)
+            && consumerCount + budget.total(ofFollowers: true).partitions <= consumerMax * 2
             && !added.contains(where: hasLongName)
             && (unknown.isEmpty
                 || unknown.count + cached.count(where: isUnknown)

@@ -12,13 +12,16 @@ package final class FetchSessionManager: SessionWatchListener {
     var sessions: FetchSessionCache
     /// The session managers of all shards by shard index, including this one. Set before the loops serve requests.
     package var peers: [LoopBound<FetchSessionManager>] = []
+    /// The count of the sessions of all shards. Set together with `peers`.
+    package var budget: FetchSessionBudget
 
     package init(_ replicaManager: ReplicaManager) {
         self.replicaManager = replicaManager
         context = replicaManager.context
         let shardCount = context.node.world.dataLoops.count
+        budget = FetchSessionBudget(shardCount: shardCount)
         sessions = FetchSessionCache(
-            slots: max(1, context.node.fetchSessionSlots / shardCount), shardIndex: context.index,
+            shardIndex: context.index,
             shardCount: shardCount)
     }
 
@@ -29,7 +32,7 @@ package final class FetchSessionManager: SessionWatchListener {
     /// Breaks the reference cycles of the sessions when a simulated process ends.
     package func processEnded() {
         sessions.processEnded()
-        sessions = FetchSessionCache(slots: 1)
+        sessions = FetchSessionCache()
     }
 
     package enum FetchSessionLookup {
@@ -68,7 +71,7 @@ package final class FetchSessionManager: SessionWatchListener {
         peers[owner].run { fetchSessions in
             guard fetchSessions.sessions[id]?.principal == principal else { return }
             fetchSessions.sessions.remove(id)
-            fetchSessions.updateSessionGauge()
+            fetchSessions.publishUsage()
         }
     }
 
@@ -100,14 +103,15 @@ package final class FetchSessionManager: SessionWatchListener {
     private func open(
         _ targets: [FetchPartitionParams], usesTopicIDs: Bool, by reader: FetchClient
     ) -> FetchContext {
-        guard !targets.isEmpty,
-            sessionMayCache(targets, besides: [], isFollower: reader.isFollower),
-            let session = sessions.open(
-                isFollower: reader.isFollower, usesTopicIDs: usesTopicIDs, now: context.loop.now,
-                random: { context.node.world.entropy.next() })
+        let isFollower = hasCurrentEpoch(reader)
+        guard !targets.isEmpty, hasFreeSlot(forFollower: isFollower),
+            sessionMayCache(targets, besides: [], isFollower: isFollower)
         else { return FetchContext(targets) }
+        let session = sessions.open(
+            isFollower: isFollower, usesTopicIDs: usesTopicIDs, now: context.loop.now,
+            random: { context.node.world.entropy.next() })
         for target in targets { session.update(target) }
-        updateSessionGauge()
+        publishUsage()
         return session.beginFetch(by: reader, readsAll: true, now: context.loop.now)
     }
 
@@ -123,6 +127,7 @@ package final class FetchSessionManager: SessionWatchListener {
         guard session.usesTopicIDs == (version >= 13) else {
             return .rejected(.fetchSessionTopicIdError)
         }
+        let cachedCount = session.targets.count
         session.advanceEpoch()
         session.lastUsed = context.loop.now
         for topic in request.forgottenTopicsData {
@@ -140,16 +145,16 @@ package final class FetchSessionManager: SessionWatchListener {
                 isFollower: session.isFollower)
         {
             sessions.remove(id)
-            updateSessionGauge()
+            publishUsage()
             return .rejected(.fetchSessionIdNotFound)
         }
         guard !session.targets.isEmpty else {
             // The session is empty. Free its slot and report that with session ID 0 in the response.
             sessions.remove(id)
-            updateSessionGauge()
+            publishUsage()
             return .granted(FetchContext(requested))
         }
-        updateSessionGauge()
+        if session.targets.count != cachedCount { publishUsage() }
         // A fetch that does not wait reads all partitions, because it could miss a watch that is firing on another
         // loop.
         let readsAll =
@@ -194,7 +199,12 @@ package final class FetchSessionManager: SessionWatchListener {
         partition.fetchWatches.add(watch)
     }
 
-    private func updateSessionGauge() {
+    /// Publishes this loop's sessions to the metrics and to the node's `FetchSessionBudget`.
+    func publishUsage() {
+        budget.report(
+            consumers: sessions.usage(ofFollowers: false),
+            followers: sessions.usage(ofFollowers: true),
+            ofShard: context.index)
         context.metrics.sessions.set(Int64(sessions.count))
     }
 
