@@ -58,7 +58,10 @@ struct LeaseTests {
 
     /// The election takes longer than the normal wait for the lease, and the brokers commit no records meanwhile.
     @Test func `acks=1 requests do not fail while a slow quorum hands over its leadership`() {
-        let fixture = ScenarioFixture(1, .separate(controllers: 3, brokers: 3), kind: .acksOne)
+        var plan = ClusterSpec.separate(controllers: 3, brokers: 3)
+        // The stalled followers stop fetching, which a leader without a lease would take for its own isolation.
+        plan.settings = ["leader.isolation.timeout.ms=-1"]
+        let fixture = ScenarioFixture(1, plan, kind: .acksOne)
         for node in fixture.cluster.nodes {
             if node.role.isBroker {
                 node.disk.stall(for: .seconds(4))
