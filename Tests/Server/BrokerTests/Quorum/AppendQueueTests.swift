@@ -2,6 +2,7 @@ import Bytes
 import LogStorage
 import Model
 import Ports
+import TestSupport
 import Testing
 
 @testable import KRaftServer

@@ -242,7 +242,7 @@ struct RaftDriverTests {
         for index in 0..<3 { try quorum.start(index) }
         let drivers = quorum.members.compactMap(\.driver)
         quorum.loop.run(.seconds(5)) {
-            drivers.contains { $0.raft.isLeader && $0.logEndOffset > .zero }
+            drivers.contains { $0.raft.isLeader && $0.raft.log.end > .zero }
         }
         let leader = try #require(drivers.first { $0.raft.isLeader })
         func fetchError() -> ErrorCode? {
