@@ -198,7 +198,7 @@ enum ModuleLayers {
             "RegistryCore", "RegistryServer",
             "SQLClient", "NodeTools", "BackupTools", "ObjectAccess", "ObjectStore", "RemoteStorage",
             "Bytes", "Telemetry", "Platform", "Networking", "LogDirectories", "LogStorage",
-            "ServerCore", "ReplicaRecovery",
+            "ServerCore", "ReplicaRecovery", "KRaftServer", "KafkaAPIs",
             "LogManager", "RequestPipeline", "Replicas", "Broker", "ClientRuntime", "ToolKit",
             "ClientTools", "SimulatedIO", "Simulation", "martlet", "HTTPClient", "HTTPServer",
             "ChildSupervision", "IdentityProviders", "MartletClient", "ConnectAPI",
