@@ -71,9 +71,9 @@ struct LeaseTests {
         }
         fixture.cluster.controller?.shutDown()
         fixture.cluster.time.advance(.seconds(5))
-        #expect(fixture.cluster.checker.leaderCount > 1)
         for node in fixture.cluster.nodes { node.disk.recover() }
         fixture.finish()
+        #expect(fixture.cluster.checker.leaderCount > 1)
         // The producer writes the records of a failed request again.
         let ends = fixture.workload.partitions.map { fixture.cluster.checker.committedEnd(of: $0) }
         #expect(
