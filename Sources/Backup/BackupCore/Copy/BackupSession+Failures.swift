@@ -27,7 +27,7 @@ extension BackupSession {
         planChecks(highWatermarks: highWatermarks, now: now)
     }
 
-    /// The partitions of the current round that have an `EmptyLog` observation, in ascending order.
+    /// The partitions of the current round that have never had a record according to their leaders, in ascending order.
     package var emptyPartitions: [TopicPartition] {
         includedPartitions.filter { trackers[$0]?.emptyLog != nil }
     }

@@ -1,11 +1,10 @@
 package import Model
 
 extension BackupSession {
-    /// The observations from which the session computes one restore point. `ConsistentCut` defines *sweep* and
-    /// *settled*.
+    /// The state of one attempt to find the consistent cut of a restore point.
     struct Attempt {
         var sweeps = SweepHistory()
-        /// True if a log has changed in a way that the cut cannot account for.
+        /// True if the attempt must be abandoned, for example because a log was compacted or truncated meanwhile.
         var isInvalid = false
     }
 
@@ -18,8 +17,8 @@ extension BackupSession {
 
     package enum SearchResult {
         case found(Candidate)
-        /// More sweeps are needed to decide whether the cut includes the transaction of this producer in this
-        /// partition.
+        /// The cut can neither include nor exclude this producer's transaction in this partition yet. The caller must
+        /// read the high watermarks again.
         case undecided(TopicPartition, ProducerID)
         /// The attempt must be abandoned, because a log was compacted or truncated, a high watermark moved backward, or
         /// a broker may have restarted.
@@ -38,8 +37,8 @@ extension BackupSession {
         for partition in partitions { trackers[partition]?.releaseChanges() }
     }
 
-    /// Receives a sweep, which is the high watermark of every included partition. The caller must not fetch between
-    /// `beginAttempt()` and the first sweep.
+    /// Receives one reading of the high watermarks of all included partitions. The caller must not fetch records
+    /// between `beginAttempt()` and the first reading.
     package mutating func receive(sweep: [TopicPartition: Offset]) {
         for partition in includedPartitions {
             let position = trackers[partition]?.progress.position
@@ -53,12 +52,13 @@ extension BackupSession {
         }
     }
 
-    /// Receives the producers that were settled after the last sweep and before the next sweep.
+    /// Receives the producers for which no transaction marker was being written between the last reading of the high
+    /// watermarks and the next reading.
     package mutating func receive(settled: Set<ProducerID>) {
         attempt?.sweeps.record(settled: settled)
     }
 
-    /// Searches for a cut. All logs must have been fetched up to the last sweep.
+    /// Searches for a consistent cut. Each log must have been fetched up to the high watermark that was read last.
     package func search(in topology: ClusterTopology) -> SearchResult {
         guard let attempt, !attempt.isInvalid else { return .invalid }
         let trackers = includedPartitions.compactMap { self.trackers[$0] }
@@ -94,7 +94,8 @@ extension BackupSession {
     /// - Parameters:
     ///   - fetchedOffsets: The committed offsets that were fetched from the group coordinators before the attempt. They
     ///     are used only if `readsOffsetsTopic` is false.
-    ///   - time: A time after the last sweep, so that the point contains nothing that was written later.
+    ///   - time: A time after the last reading of the high watermarks, so that the point contains nothing that was
+    ///     written later.
     ///   - interval: The configured time between two points, from which the timeline derives the outages.
     ///   - warnings: Messages for the user that apply only to this point.
     package mutating func commit(

@@ -9,7 +9,8 @@ extension BackupSession {
     /// The maximum number of gaps that the state lists for one log. Beyond this limit, a new gap is merged with the
     /// last gap.
     static let gapsMax = 100
-    /// The number of responses without records after which a pass gives up its checks of a log's gaps.
+    /// The number of fetch responses without records after which a copy pass stops checking whether the leader serves a
+    /// log's skipped offsets again.
     private static let emptyResponsesMax = 4
 
     /// The partitions whose copy has a gap above the log start offset, in ascending order.
@@ -30,7 +31,8 @@ extension BackupSession {
 
     // MARK: Checks
 
-    /// Plans the checks of a copy pass. The pass must have listed the high watermarks after `previousPoint` was taken.
+    /// Selects the probes of a copy pass: fetches of the skipped offsets, and of the last batches of earlier copies.
+    /// The pass must have listed the high watermarks after `previousPoint` was taken.
     mutating func planChecks(highWatermarks: [TopicPartition: Offset], now: Timestamp) {
         (evidence.lostBatches, evidence.compactedBatches) = ([:], [:])
         for partition in partitions {
@@ -40,8 +42,9 @@ extension BackupSession {
             let gaps = gaps(of: partition)
             if !gaps.isEmpty, probes.gapCheckTime.map({ hasWaited(since: $0, now: now) }) ?? true {
                 probes.gapCheckTime = now
-                // Check only the two ends of each gap, whose fetches have failed. The search may have skipped readable
-                // offsets in between, and a check of such an offset would restart the copy endlessly.
+                // Fetch only the first and the last offset of each gap, which are known to have failed. The search for
+                // the end of the gap may have skipped readable offsets in between. A successful fetch of such an offset
+                // would restart the copy again and again.
                 probes.checks = gaps.flatMap { gap -> [LogProbes.Check] in
                     [.gap(gap, at: gap.lowerBound), .gap(gap, at: gap.upperBound - 1)]
                 }
@@ -74,9 +77,9 @@ extension BackupSession {
         }
     }
 
-    /// Returns the index of the next check of a log that has been copied up to its high watermark. An earlier copy
-    /// needs no fetch if the new copy ends with the same batch, or if a gap covers some of its offsets and therefore
-    /// postpones the comparison.
+    /// Returns the index of the next probe to send for a log that has been copied up to its high watermark. The last
+    /// batch of an earlier copy is not fetched if the new copy ends with the same batch. That batch is also not fetched
+    /// while the new copy has skipped offsets of the earlier copy, because the comparison must then wait.
     func nextCheck(of tracker: LogTracker) -> Int? {
         guard attempt == nil else { return nil }
         return tracker.probes.checks.firstIndex { check in
@@ -142,8 +145,8 @@ extension BackupSession {
 
     // MARK: Gaps
 
-    /// Handles a fetch of the copy that has failed because the leader cannot serve the offset. Throws until that offset
-    /// has failed for `gapDelay`, and then prepares the copy to continue after that offset.
+    /// Handles a fetch that has failed because the leader cannot serve the next offset to copy. Throws until the
+    /// fetches of that offset have failed for `gapDelay`, and then starts the search for the next readable offset.
     mutating func receiveFailure(of fetch: Fetch, cause: String, now: Timestamp) throws(BackupError)
     {
         let partition = fetch.partition
@@ -193,8 +196,8 @@ extension BackupSession {
         trackers[partition]?.probes.search = search
     }
 
-    /// Records a gap, and copies the batches that follow the gap. The chain gets replacement batches for the gap, so
-    /// that the chunks of the log still continue each other.
+    /// Records that the offsets in `gap` are skipped, and copies the batches that follow them. The backup stores
+    /// replacement batches for these offsets, so that the stored offsets of the log stay contiguous.
     private mutating func skip(
         _ gap: Range<Offset>, in tracker: LogTracker, before records: SharedBytes
     ) throws(BackupError) {

@@ -7,8 +7,8 @@ package import Model
 /// The session works in *rounds*. Each round produces one restore point, and has two phases:
 ///
 /// 1. A *copy pass* lists the high watermarks of all logs, and fetches each log up to its high watermark.
-/// 2. An *attempt* lists the high watermarks again in several *sweeps*, fetches each log up to the last sweep, and then
-///    searches for a `ConsistentCut`.
+/// 2. An *attempt* reads all high watermarks several more times, fetches each log up to its last high watermark, and
+///    then searches for a `ConsistentCut`.
 package struct BackupSession {
     /// The fetch of one log.
     package struct Fetch: Equatable, Sendable {
@@ -59,8 +59,8 @@ package struct BackupSession {
     static let checkpointInterval: Int64 = 64
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
-    /// The lag at which the session no longer relies on the value of `delete.retention.ms` that it has read. During a
-    /// longer period, the value may have been lowered and raised again between two reads of the configs.
+    /// The backup lag above which the session no longer relies on the value of `delete.retention.ms` that it has read.
+    /// During a longer lag, the value may have been lowered and raised again between two reads of the configs.
     private static let unobservedTimeMax = Duration.minutes(5)
 
     /// The manifest of the last object, without its chunks. Before the first object, its sequence number is -1.
@@ -83,9 +83,10 @@ package struct BackupSession {
     /// The point with which the next point is compared. Until this chain has a point, the caller provides the newest
     /// point of the previous chain. The caller also provides the point of a chain that is continued.
     package var previousPoint: WrittenPoint?
-    /// The lowest number of a chain that the location still has. The timeline keeps the events from that chain on.
+    /// The number of the oldest chain that has not been deleted. The timeline drops the events of earlier chains.
     package var oldestChain = Int64.max
-    /// The time for which an offset must fail before the copy skips it, and the time between two checks of a gap.
+    /// The time for which the fetches of an offset must fail before the backup skips that offset. The same time passes
+    /// between two checks of whether the leader serves the skipped offsets again.
     package var gapDelay = Duration.seconds(20)
     var evidence = CopyComparison.Evidence()
     private var connectionCount = 0
@@ -400,7 +401,8 @@ package struct BackupSession {
         return lag >= retention || isBehind || hasPoint && lag >= Self.unobservedTimeMax
     }
 
-    /// Records that a copy pass that began at `start` has reached its targets in all logs that it has not left out.
+    /// Records that the copy pass which began at `start` has fetched every log up to its high watermark, except for the
+    /// logs that the pass has left out as unreadable.
     package mutating func completePass(startedAt start: Timestamp) {
         state.caughtUpTime = start
         for partition in partitions {

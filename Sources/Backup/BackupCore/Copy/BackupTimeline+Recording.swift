@@ -90,8 +90,8 @@ extension BackupTimeline {
         return events
     }
 
-    /// Returns an event for each topic whose log start offsets have advanced beyond the topic's retention, and for each
-    /// other topic of which retention has removed more than half.
+    /// Returns an event for each topic that has lost records which its retention would have kept. Also returns an event
+    /// for each other topic in which regular retention has removed more than half of the offsets.
     private static func deletions(from old: WrittenPoint, to new: WrittenPoint) -> [Event] {
         let hasChanged = new.state.cuts.contains {
             $0.value.offsets.lowerBound != old.state.cuts[$0.key]?.offsets.lowerBound
@@ -130,9 +130,9 @@ extension BackupTimeline {
         }
     }
 
-    /// Keeps the repeated deletions of one topic from filling the timeline. Only the largest shortening of a topic is
-    /// kept, and the early deletions within one chain are summed. Removes the entries that `events` replace, and
-    /// returns the events to add.
+    /// Merges the repeated deletions of one topic, so that they do not fill the timeline. Of the deletions by regular
+    /// retention, only the largest is kept. The deletions before the end of the retention are summed within each chain.
+    /// Removes the entries that `events` replace, and returns the events to add.
     private mutating func mergeRepeatedDeletions(_ events: [Event], at time: Timestamp) -> [Event] {
         events.compactMap { event in
             let found = entries.first {

@@ -6,9 +6,11 @@ internal import Model
 /// copy, the partition has returned to an earlier state (a *rewind*), or the comparison stays *open* until a later
 /// point because the new copy is incomplete.
 struct CopyComparison {
-    /// The observations that a session has made at the leaders since the previous point.
+    /// The changes of the source's logs that the session has found since the previous restore point, such as backed-up
+    /// batches that the leaders have lost or compacted.
     struct Evidence {
-        /// The logs of the previous point that were copied again although their history had not changed.
+        /// The logs of the previous point that were copied again for another reason than a truncation, such as
+        /// compaction. Their new copies do not indicate that the source has lost records.
         var repeatedLogs: Set<LogID> = []
         /// The last batches of earlier copies that the leaders no longer have.
         var lostBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
@@ -16,10 +18,11 @@ struct CopyComparison {
         var compactedBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
     }
 
-    /// The maximum number of open comparisons of one log. Beyond this limit, the oldest earlier copies are kept.
+    /// The maximum number of earlier copies that one log keeps for a later comparison. Beyond this limit, only the
+    /// oldest of these copies are kept.
     private static let openCopiesMax = 16
 
-    /// The earlier copies whose comparison stays open, keyed by the log that replaces them.
+    /// The earlier copies that cannot be compared yet because the new copy is incomplete, keyed by the new copy's ID.
     private(set) var open: [LogID: [EarlierCopy]] = [:]
     /// For each topic, one earlier copy of each partition that has returned to an earlier state.
     private(set) var rewound: [Identifier: [EarlierCopy]] = [:]

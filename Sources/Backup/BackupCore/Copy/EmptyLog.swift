@@ -1,8 +1,9 @@
 internal import Model
 
-/// The observation that a partition has never had a record. If such a partition loses its leader, a restore does not
-/// need `--accept-loss` (decision 0365). The point still lists the partition as unread, and the verdict has a warning,
-/// because the leader may have accepted records after its last response to the backup.
+/// The evidence that a partition has never had a record: its leader has reported the high watermark 0. If such a
+/// partition loses its leader, a restore does not need `--accept-loss` (decision 0365). The point still lists the
+/// partition as unread, and the verdict has a warning, because the leader may have accepted records after its last
+/// response to the backup.
 struct EmptyLog {
     /// The maximum time between the leader's last response and the metadata that shows no leader. After a longer time,
     /// the partition may have received records. The limit allows for the session timeout of a broker, and for the
@@ -19,7 +20,7 @@ struct EmptyLog {
         (self.time, self.leaderEpoch) = (time, leaderEpoch)
     }
 
-    /// Returns the observation after a copy pass that could not read the partition, or nil if a leader may have
+    /// Returns the updated value after a copy pass that could not read the partition. Returns nil if a leader may have
     /// accepted records that the backup has not seen.
     func updated(with found: ClusterTopology.Partition, now: Timestamp) -> EmptyLog? {
         guard found.leaderEpoch > leaderEpoch else { return self }

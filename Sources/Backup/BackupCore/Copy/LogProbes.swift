@@ -22,9 +22,9 @@ struct LogProbes {
     var highWatermark = Offset.zero
     /// The checks that the current copy pass has not completed yet.
     var checks: [Check] = []
-    /// The number of responses without records that the checks of gaps have received in the current copy pass.
+    /// The number of responses without records that the probes of skipped offsets have received in this copy pass.
     var emptyResponseCount = 0
-    /// The time at which a copy pass last checked the gaps.
+    /// The time at which a copy pass last checked whether the leader serves the skipped offsets again.
     var gapCheckTime: Timestamp?
     /// The offset at which the copy has last failed, and the time of the first failure at that offset.
     var failure: (offset: Offset, since: Timestamp)?

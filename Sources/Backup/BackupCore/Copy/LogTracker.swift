@@ -52,13 +52,13 @@ package struct LogTracker {
     var isRepeatedCopy = false
     /// The time of the first failure to read this log since the log was last read for a restore point.
     var failingSince: Instant?
-    /// True if an earlier process started this copy or a copy pass left this log out, and the log has not caught up
-    /// yet.
+    /// True if the copy may lag far behind the leader, because an earlier backup process started the copy or a copy
+    /// pass could not read the log. The value becomes false when the copy has caught up.
     var isBehind = false
-    /// The observation that the log has never had a record, or nil if the log may have records.
+    /// The evidence that the log has never had a record, or nil if the log may have records.
     var emptyLog: EmptyLog?
     var probes = LogProbes()
-    /// The runs that have ended since `holdChanges()`.
+    /// The transaction runs whose marker has been read since `holdChanges()`.
     private var finishedRuns: [TransactionRun] = []
     /// The non-transactional offset commits that were read since `holdChanges()`.
     private var heldCommits: [OffsetCommit] = []
@@ -116,8 +116,8 @@ package struct LogTracker {
             })
     }
 
-    /// Starts to keep new offset commits and finished runs apart from the earlier state, because the new changes may
-    /// lie beyond the next cut.
+    /// Holds back the offset commits and the completed transactions that are read from now on, until
+    /// `releaseChanges()`. These changes may lie beyond the next cut.
     package mutating func holdChanges() { isHolding = true }
 
     /// Applies the offset commits that were read since `holdChanges()`, and forgets the finished runs. Every later cut

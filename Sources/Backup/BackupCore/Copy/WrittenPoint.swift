@@ -23,8 +23,8 @@ package struct WrittenPoint: Sendable {
             .union(state.earlierCopies.values.joined().map(\.chain))
     }
 
-    /// Returns the earlier copies whose comparison with a log of this point is still open, followed by the log's own
-    /// copy.
+    /// Returns the earlier copies that a log of this point replaces and has not been compared with yet, followed by the
+    /// log's own copy.
     func copies(of id: LogID) -> [EarlierCopy] {
         let own = state.cuts[id].map {
             EarlierCopy(

@@ -5,12 +5,13 @@ package import Model
 ///
 /// The algorithm uses three terms:
 ///
-/// - A *sweep* reads the high watermark of every log. A sweep ends before the next sweep starts.
-/// - A producer is *settled* if no transaction marker is being written for the producer. The transaction coordinators
-///   report the settled producers between two sweeps.
+/// - A *reading* (`sweep` in the code) lists the high watermark of every log. Each reading ends before the next reading
+///   starts.
+/// - A producer has *no pending markers* (`settled` in the code) if its transaction coordinator is not writing
+///   transaction markers for it. The coordinators are queried between each two readings.
 /// - A *run* consists of the batches that one transaction wrote to one partition.
 ///
-/// The cut starts at the high watermarks of the first sweep, and grows until these rules hold:
+/// The cut starts at the high watermarks of the first reading, and grows until these rules hold:
 ///
 /// 1. A committed run whose marker is inside the cut is included.
 /// 2. If a run is included, every other committed run of the same producer is included too, unless that other run
@@ -20,11 +21,12 @@ package import Model
 ///
 /// Transaction markers do not identify their transaction, so rule 2 may include more runs than are necessary.
 package struct ConsistentCut {
-    /// The high watermarks and the runs of one log. `runs` contains the runs that are still open at the end of the
-    /// copied batches, and the runs that ended after the first sweep began.
+    /// The high watermarks and the transaction runs of one log. `runs` contains the runs that are still open at the end
+    /// of the copied batches, and the runs that ended after the first reading of the high watermarks began.
     package struct Log {
         let partition: TopicPartition
-        /// The high watermark in each sweep, in ascending order. The log has been copied up to the last high watermark.
+        /// The log's high watermark at each reading, oldest first. The log has been copied up to the last of these high
+        /// watermarks.
         let highWatermarks: [Offset]
         let runs: [TransactionRun]
 
@@ -32,15 +34,16 @@ package struct ConsistentCut {
             (self.partition, self.highWatermarks, self.runs) = (partition, highWatermarks, runs)
         }
 
-        /// Returns the index of the first sweep whose high watermark is above `offset`. Returns the number of sweeps if
-        /// there is no such sweep, or if `offset` is nil.
+        /// Returns the index of the first high watermark that is above `offset`. Returns the number of high watermarks
+        /// if none is above `offset`, or if `offset` is nil.
         func sweep(seeing offset: Offset?) -> Int {
             offset.flatMap { offset in highWatermarks.firstIndex { offset < $0 } }
                 ?? highWatermarks.count
         }
     }
 
-    /// The error that identifies a run that can be neither included nor excluded yet. More sweeps may allow a decision.
+    /// The error that identifies a transaction which the cut can neither include nor exclude yet. Further readings of
+    /// the high watermarks may allow a decision.
     package struct Undecided: Error, Hashable {
         package let partition: TopicPartition
         package let producerID: ProducerID
@@ -54,7 +57,8 @@ package struct ConsistentCut {
     /// The end offset (exclusive) of the cut in each log.
     package private(set) var ends: [Offset]
     private let logs: [Log]
-    /// The producers that were settled between each sweep and the next sweep.
+    /// For each interval between two readings of the high watermarks, the producers for which no transaction marker was
+    /// being written.
     private let settled: [Set<ProducerID>]
     private var runsByProducer: [ProducerID: [RunIndex]] = [:]
     private var logsByPartition: [TopicPartition: Int] = [:]
@@ -64,8 +68,8 @@ package struct ConsistentCut {
 
     /// Computes the cut.
     ///
-    /// - Parameter settled: The settled producers for each interval between two sweeps. There must be at least one
-    ///   interval.
+    /// - Parameter settled: For each interval between two readings of the high watermarks, the producers for which no
+    ///   transaction marker was being written. There must be at least one interval.
     package init(of logs: [Log], settled: [Set<ProducerID>]) throws(Undecided) {
         self.logs = logs
         self.settled = settled
@@ -77,8 +81,8 @@ package struct ConsistentCut {
             }
         }
         for log in logs.indices { extend(log, to: logs[log].highWatermarks[0]) }
-        // When the first sweep ran, a transaction may have had its marker in one log but not yet in another log.
-        // Include every run that may belong to such a transaction.
+        // When the high watermarks were first read, a transaction may have had its marker in one log but not yet in
+        // another log. Include every run that may belong to such a transaction.
         for producer in runsByProducer.keys.sorted() {
             for index in runsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
                 try require(index)
@@ -109,8 +113,8 @@ package struct ConsistentCut {
     private mutating func applyRules(to index: RunIndex) throws(Undecided) {
         let run = self[index]
         let sweep = logs[index.log].sweep(seeing: run.markerOffset)
-        // Only the sweep that follows the first sweep with the marker is certain to cover all batches of the
-        // transaction, so that sweep must exist.
+        // The first reading of the high watermarks that covers the marker may have missed batches of the transaction in
+        // other logs. Only the following reading is certain to cover all batches, so that reading must exist.
         guard sweep < settled.count else { throw undecided(index) }
         extend(index.log, to: run.offsets.upperBound)
         for other in runsByProducer[run.producerID] ?? [] where !included.contains(other) {
@@ -128,20 +132,21 @@ package struct ConsistentCut {
     }
 
     /// Returns true if the run provably belongs to a later transaction than every marker of the same producer that is
-    /// below the high watermarks of `sweep`.
+    /// below the high watermarks of the reading with the index `sweep`.
     private func isLater(_ index: RunIndex, thanMarkerIn sweep: Int) -> Bool {
         let (log, run) = (logs[index.log], self[index])
         // All batches of a transaction are below the high watermarks before the transaction's first marker is written.
-        // A run that first appears two or more sweeps after the marker therefore belongs to a later transaction.
+        // A run that first appears two or more readings after the marker therefore belongs to a later transaction.
         if log.sweep(seeing: run.offsets.lowerBound) > sweep + 1 { return true }
-        // All markers of a transaction are below the high watermarks by the time that the producer is settled again. A
-        // marker that is still missing in the following sweep therefore belongs to a later transaction.
+        // Once the coordinator is no longer writing markers for the producer, all markers of the transaction are below
+        // the high watermarks. If the next reading still does not cover this run's marker, the run therefore belongs to
+        // a later transaction.
         let next = (sweep..<settled.count).first { settled[$0].contains(run.producerID) }
         return next.map { log.sweep(seeing: run.markerOffset) > $0 + 1 } ?? false
     }
 
     /// Includes the records that a consumer had read when it committed `offset`. The consumer cannot have read beyond
-    /// the high watermark in `sweep`.
+    /// the high watermark of the reading with the index `sweep`.
     private mutating func includeInput(of log: Int, before offset: Offset, visibleIn sweep: Int) {
         let end = min(offset, logs[log].highWatermarks[sweep])
         extend(log, to: end)

@@ -1,24 +1,26 @@
 package import Model
 
-/// The sweeps of one attempt to find a `ConsistentCut`, and the producers that were settled between these sweeps. A
-/// backup and a mirror both collect the input of their cuts in this type.
+/// The input of one attempt to find a `ConsistentCut`: consecutive readings of all high watermarks, and the producers
+/// for which no transaction marker was being written between these readings. The backup and the mirror both use this
+/// type.
 package struct SweepHistory {
-    /// The number of sweeps before each search for a cut.
+    /// The number of times that the high watermarks are read before each search for a cut.
     package static let sweepsPerSearch = 3
-    /// The number of sweeps after which an attempt is abandoned.
+    /// The number of readings of the high watermarks after which an attempt to find a cut is abandoned.
     package static let sweepsMax = 36
 
-    /// The high watermarks of each partition, one per sweep.
+    /// The high watermarks that have been read for each partition, oldest first.
     private var highWatermarks: [TopicPartition: [Offset]] = [:]
-    /// The producers that were settled between each sweep and the next sweep.
+    /// For each interval between two readings of the high watermarks, the producers for which no transaction marker was
+    /// being written.
     private var settled: [Set<ProducerID>] = []
 
     package init() {}
 
-    /// Records a partition's high watermark in a new sweep. Returns false, and records nothing, if the high watermark
-    /// is missing or has decreased. The caller must then abandon the attempt.
+    /// Records the next high watermark of a partition. Returns false, and records nothing, if the high watermark is
+    /// missing or has decreased. The caller must then abandon the attempt.
     ///
-    /// - Parameter copiedEnd: The end of the partition's copy before the first sweep.
+    /// - Parameter copiedEnd: The end offset of the partition's copy before the high watermarks were first read.
     package mutating func record(
         _ highWatermark: Offset?, of partition: TopicPartition, copiedEnd: Offset?
     ) -> Bool {
@@ -29,14 +31,15 @@ package struct SweepHistory {
         return true
     }
 
-    /// Records the producers that were settled after the last sweep and before the next sweep.
+    /// Records the producers for which no transaction marker was being written between the last reading of the high
+    /// watermarks and the next reading.
     package mutating func record(settled producers: Set<ProducerID>) { settled.append(producers) }
 
     package func lastHighWatermark(of partition: TopicPartition) -> Offset? {
         highWatermarks[partition]?.last
     }
 
-    /// Computes the cut through these logs, which must have been copied up to the last sweep.
+    /// Computes the cut through these logs. Each log must have been copied up to its last recorded high watermark.
     package func cut(through logs: [(partition: TopicPartition, runs: [TransactionRun])])
         throws(ConsistentCut.Undecided) -> ConsistentCut
     {

@@ -37,12 +37,12 @@ package struct BackupState: Equatable, Sendable {
     /// The size in bytes of all copied batches of each log. The size is stored apart from `retentionSummaries`, because
     /// it changes far more often.
     var copiedBytes: [LogID: Int64] = [:]
-    /// The offset from which the chunks of each log continue each other.
+    /// For each log, the offset from which the backup has stored all offsets without interruption.
     var copyStarts: [LogID: Offset] = [:]
     /// The offsets of each log that the backup has skipped, because the leader could not serve them. The chain has
     /// replacement batches for these offsets.
     var gaps: [LogID: [Range<Offset>]] = [:]
-    /// The earlier copies that each log of the restore point replaces, and with which that log has not been compared.
+    /// For each log of the restore point, the earlier copies of its partition that still have to be compared with it.
     var earlierCopies: [LogID: [EarlierCopy]] = [:]
     /// The newest keys of each compacted log.
     var keySamples: [LogID: KeySample] = [:]

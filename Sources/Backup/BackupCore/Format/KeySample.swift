@@ -24,7 +24,8 @@ struct KeySample: Equatable, Sendable {
 
     /// The newest keys of this copy, in offset order.
     private(set) var newest: [Entry] = []
-    /// The sampled keys of earlier copies that this copy has not read at the sampled offset or at a later offset.
+    /// The sampled keys of earlier copies that are still missing from this copy. A key is missing until this copy has a
+    /// record with that key at the sampled offset or at a later offset.
     private(set) var expected: [Entry] = []
     /// The time at which the backup last read the oldest of these earlier copies.
     private var expectedSince = Timestamp.none
@@ -83,8 +84,9 @@ struct KeySample: Equatable, Sendable {
         return hash.value
     }
 
-    /// Returns true if this copy lacks a value of an earlier copy that neither compaction nor retention can have
-    /// removed. This copy must have reached the end of the log.
+    /// Returns true if the source's log has returned to an earlier state: this copy lacks a value of an earlier copy,
+    /// and neither compaction nor retention can have removed that value. This copy must have reached the end of the
+    /// log.
     func revealsRewind(logStart: Offset, tombstoneRetention: Duration, now: Timestamp) -> Bool {
         let mayHaveExpiredTombstones =
             now < expectedSince || now - expectedSince >= tombstoneRetention

@@ -69,7 +69,8 @@ package struct RestorePlan: Sendable {
         for source in point.partitions {
             let (name, id) = (source.log.partition, source.log.topicID)
             let raised = Int64(max(source.cut.leaderEpoch.rawValue, 0)) + Int64(Self.epochIncrease)
-            // The closing batches get the epoch below the partition's epoch.
+            // The batches that the restore appends, such as transaction markers, get the epoch below the partition's
+            // epoch.
             let epoch = Int32(
                 clamping: attachedEpochs[name.topic].map { Int64($0.rawValue) + 1 } ?? raised)
             partitions.append(

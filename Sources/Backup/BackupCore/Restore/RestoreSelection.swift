@@ -9,7 +9,7 @@ package struct ObjectDamage: Sendable {
     let logs: Set<LogID>?
     /// The topics of `logs` in ascending order, or nil if these topics are unknown.
     package let topics: [Identifier]?
-    /// The progress of `logs` after the object, as far as it is known.
+    /// The position up to which each of `logs` had been copied after this object, where that position is known.
     fileprivate let progress: [LogID: LogProgress]
 
     /// - Parameters:

@@ -151,8 +151,8 @@ final class ChainAuditor {
         }
     }
 
-    /// Advances `nextListed` over the page. Stops after the first object that is absent or has changed, and returns the
-    /// sequence number of that object.
+    /// Compares one page of the listing with the chain's objects from `nextListed` on, and advances `nextListed`. Stops
+    /// after the first object that is absent or has changed, and returns the sequence number of that object.
     private func firstSuspect(in page: ObjectListing, before end: Int64) -> Int64? {
         let objects = Dictionary(page.objects.map { ($0.key, $0) }) { $1 }
         let lastKey = page.isTruncated ? page.objects.last?.key : nil

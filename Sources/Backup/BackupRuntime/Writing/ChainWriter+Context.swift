@@ -80,7 +80,8 @@ extension ChainWriter {
             hasUndeletedEndPointers = deletionFailure != nil
         }
 
-        /// Reports the omissions as soon as they are found, because the first restore point can take hours.
+        /// Reports the data and settings that the backup cannot read. The report does not wait for the first restore
+        /// point, which can take hours.
         func report(omissions: [String]) {
             let all = omissions + (storeWarnings ?? [])
             if all != reportedOmissions { onEvent(.omissions(all)) }

@@ -18,7 +18,8 @@ final class ChainWriter {
     /// that the group offsets and the topic list are recent. A round has at most `passesMax` copy passes.
     private static let shortPass = Duration.seconds(1)
     private static let passesMax = 3
-    /// The pause before further sweeps, which gives the undecided transactions time to end.
+    /// The pause before the high watermarks are read again. The pause gives the transactions that prevent a cut time to
+    /// end.
     private static let undecidedPause = Duration.milliseconds(10)
 
     private let context: Context
@@ -161,8 +162,8 @@ final class ChainWriter {
         }
     }
 
-    /// Runs a copy pass over the logs that can be read. The search for a restore point follows only if `failure` is
-    /// nil, and if the session leaves out all logs that cannot be read.
+    /// Fetches every readable log up to its high watermark. The search for a restore point follows only if `failure` is
+    /// nil, and if the session has excluded all unreadable logs from the round.
     private func copy(pass: Int, startTime: Timestamp, failure: BackupError?) {
         let start = loop.now
         inheritTimeline()
@@ -228,8 +229,8 @@ final class ChainWriter {
                 let (continued, size) = receive(&results, of: fetches)
                 if session.pendingBytes > pendingBytes { retainedBytes += size }
                 let remaining: [TopicPartition] = continued + waiting
-                // An unreadable offset counts as progress, because that result advances a probe or the copy, or ends
-                // the partition's fetches.
+                // A response that reports an unreadable offset counts as progress. Such a response advances the search
+                // for readable offsets or the copy, or ends the fetches of the partition.
                 let hasProgress =
                     size > 0 || remaining.count < partitions.count
                     || results.values.values.contains {
@@ -383,8 +384,8 @@ final class ChainWriter {
         }
     }
 
-    /// Watches the empty partitions until the next round. The watch's long-polling Fetch requests would delay the
-    /// requests of a second writer, so there is no watch during a new full copy.
+    /// Waits for the first records of the empty partitions until the next round, with long-polling Fetch requests.
+    /// These requests would delay the requests of a second writer, so they are not sent during a new full copy.
     private func watchEmptyPartitions(until deadline: Instant) {
         guard context.writerCount == 1, context.configuration.onceTimeout == nil else { return }
         source.watch(session.emptyPartitions, in: topology, until: deadline) { [self] ends in

@@ -35,7 +35,8 @@ extension SourceCluster {
         var failure: BackupError?
 
         /// Returns the response if the request succeeded, and nil otherwise. A transient error is stored in `failure`.
-        /// A permanent error is recorded as an omission, unless the cluster has security disabled.
+        /// A permanent error becomes a warning that the backup lacks these settings, unless the cluster has security
+        /// disabled.
         func accept<Response>(
             _ result: Result<Response, ClientError>, _ subject: String,
             errorCode: (Response) -> ErrorCode

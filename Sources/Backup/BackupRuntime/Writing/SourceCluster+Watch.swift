@@ -6,7 +6,7 @@ internal import Wire
 internal import WireMessages
 
 extension SourceCluster {
-    /// The shortest period for which a watch sends a request.
+    /// The minimum time until the deadline. With less time left, `watch` sends no request.
     private static let watchTimeMin = Duration.seconds(1)
 
     /// Keeps one Fetch request for empty partitions waiting at each leader until `deadline`. A leader responds as soon

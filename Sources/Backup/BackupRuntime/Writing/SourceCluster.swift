@@ -239,8 +239,9 @@ package final class SourceCluster {
         let request = ListTransactionsRequest()
         let brokers = topology.brokers.filter { !isUnresponsive($0) }
         gather(brokers, { send(request, to: .node($0), then: $1) }) { results in
-            // A broker that does not respond may have become the coordinator of any producer, so no producer is known
-            // to be settled. That precaution ends after the failure timeout, when `confirm` exempts the broker too.
+            // A broker that does not respond may have become the coordinator of any producer, and may be writing its
+            // markers. The result is therefore empty until the failure timeout, after which `confirm` also ignores the
+            // broker.
             guard results.allSatisfy({ $0.value?.errorCode == ErrorCode.none }) else {
                 return then([])
             }
