@@ -56,7 +56,7 @@ class Rebuild(unittest.TestCase):
         topic.tool("leader-election", "--election-type", "preferred", "--topic", topic.name, "--partition", "0")
         topic.wait_for_event("replicaRebuilt")
         # After an unclean election, the leader may lack records of the replaced log.
-        topic.wait_for_event("recordsSetAside partition=table-0 reason=log-reset")
+        topic.wait_for_event("recordsSetAside partition=table-0 reason=log-reset impact=possibly-committed")
         topic.write({b"later": b"value"})
         topic.elect_follower()
         self.assertLessEqual({*KEYS, b"missed", b"later"}, topic.keys())
@@ -71,6 +71,8 @@ class Rebuild(unittest.TestCase):
         self.assertEqual(count_events(topic.follower, "replicaRebuilt"), 0)
         topic.throttle_copies(False)
         topic.wait_for_event("replicaRebuilt")
+        # An entry with this impact does not appear in `status`, and expires when the disk is low on space.
+        topic.wait_for_event("recordsSetAside partition=table-0 reason=log-reset impact=no-loss")
         topic.elect_follower()
         self.assertEqual(topic.keys(), {*KEYS, b"missed", b"later"})
 

@@ -129,13 +129,26 @@ extension Partition {
         }
     }
 
+    /// The assessment of the log that a rebuild replaces. The entry of an ordinary rebuild is superseded data, which
+    /// expires when the disk is low on space. The rebuilds after an outage could otherwise fill the disk.
+    ///
+    /// A leader that runs Apache Kafka does not detect lost segments. After an unclean election, a leader may lack both
+    /// a compacted value and the record that had overwritten that value.
+    private var impactOfReplacedLog: SetAsideImpact {
+        let isOrdinary =
+            rebuildCause == .missedCompaction && !context.isDeletionHeld
+            && context.image.broker(assigned.leader)?.isMartlet == true
+            && !context.node.replicaHistory.hadUncleanElection(key, after: .none)
+        return isOrdinary ? .noLoss : .possiblyCommitted
+    }
+
     /// Moves the old log into the set-aside store after a swap.
     private func setAsideReplacedLog(_ old: PartitionLog, at path: String) {
         var entry = SetAsideEntry(
             .logReset, of: name, topicID: key.topicID,
             offsets: old.logStartOffset..<old.logEndOffset, at: context.loop.wallTime,
             uniqueID: context.node.world.entropy.next())
-        entry.impact = .possiblyCommitted
+        entry.impact = impactOfReplacedLog
         let store = SetAsideStore(in: directory.path, on: context.node.world.fileSystem)
         directory.background.perform { [node = context.node, entry] in
             do throws(FileError) {
