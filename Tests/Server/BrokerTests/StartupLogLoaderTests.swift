@@ -140,6 +140,32 @@ struct LogLoadingTests {
         #expect(moved.log.size == Int64(batches.joined().count))
     }
 
+    /// The replacement still has the name of a future log if the crash was between the two renames.
+    @Test(arguments: [false, true])
+    func `a startup sets aside the old log of a rebuild that was interrupted in its swap`(
+        isRenamed: Bool
+    ) throws {
+        let (id, name) = (TopicID(UUID(high: 3, low: 4)), TopicPartition("events", 0))
+        let (handle, logID) = (directories[0].handle, UUID(high: 5, low: 6))
+        let paths = [
+            isRenamed ? handle.path(of: name) : handle.path(ofFuture: name, logID),
+            "/data/\(LogDirectoryName.deleted(name, logID))",
+            "/data/\(LogDirectoryName.deleted(name, UUID(high: 7, low: 8)))",
+        ]
+        for path in paths {
+            let log = try PartitionLog.open(
+                name, topicID: id, in: path, newID: LogIdentity(logID), on: disk, now: 0)
+            try VirtualReplica.append(0, to: log)
+            try log.close()
+        }
+        _ = try start()
+        let entries = try SetAsideStore(in: "/data", on: disk).entries()
+        #expect(entries.map(\.entry.reason) == [.logReset])
+        #expect(entries.allSatisfy { disk.exists("\($0.logPath)/00000000000000000000.log") })
+        #expect(!disk.exists(paths[1]))
+        #expect(shard.replicaManager.partitions[PartitionKey(id, 0)]?.log.logEndOffset == 1)
+    }
+
     /// Creates two logs with the same name. The second has no topic ID.
     private func makeDuplicateLogs() throws -> PartitionKey {
         let id = TopicID(UUID(high: 3, low: 4))

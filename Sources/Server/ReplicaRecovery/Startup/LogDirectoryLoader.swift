@@ -148,7 +148,28 @@ final class LogDirectoryLoader: Sendable {
         }
 
         if opened.recoveryReport.wasRecovered { reportRecovery(of: opened, name) }
+        if !contents.deleted.isEmpty { setAsideLog(replacedBy: opened) }
         return opened
+    }
+
+    /// Sets aside the old log of a rebuild, if the previous process has stopped between the swap and that step. The
+    /// name of such a log has the ID of its replacement, and only a rebuild leaves both logs in one log directory.
+    private func setAsideLog(replacedBy opened: PartitionLog) {
+        let (name, fileSystem) = (opened.partition, node.world.fileSystem)
+        let path = PathName.join(
+            open.handle.path, LogDirectoryName.deleted(name, opened.manifestHead.logID.uuid))
+        guard fileSystem.exists(path) else { return }
+        var entry = SetAsideEntry(
+            .logReset, of: name, topicID: opened.topicID, offsets: nil, at: now,
+            uniqueID: node.world.entropy.next())
+        entry.impact = .possiblyCommitted
+        do throws(FileError) {
+            try SetAsideStore(in: open.handle.path, on: fileSystem).moveIn(logAt: path, as: entry)
+            log.recordsSetAside(entry)
+        } catch {
+            // Startup removes the old log, because a full disk must not prevent the broker from starting.
+            log.warn("setAsideFailed", ["partition": name, "cause": error])
+        }
     }
 
     private func reportRecovery(of opened: PartitionLog, _ name: TopicPartition) {

@@ -156,7 +156,7 @@ extension Partition {
                 node.log.recordsSetAside(entry)
                 node.setAside.requestScan()
             } catch {
-                // The old log keeps its name, and the next startup removes it.
+                // The old log keeps its name, and the next startup tries again.
                 node.log.warn("setAsideFailed", ["partition": entry.partition, "cause": error])
             }
         }
