@@ -8,6 +8,7 @@ import TestSupport
 import Testing
 
 @testable import LogManager
+@testable import ReplicaRecovery
 @testable import Replicas
 @testable import RequestDispatch
 
@@ -39,6 +40,18 @@ struct FutureReplicaTests {
         replica.lead(by: 1, in: 2)
         #expect(replica.partition.lifecycle.state == .serving)
         #expect(replica.partition.log.logEndOffset == 3 && replica.partition.log.health.isWhole)
+    }
+
+    @Test func `a follower reports the records that it has fetched after its unreliable records`()
+        throws
+    {
+        let replica = try VirtualReplica(3)
+        try replica.partition.log.markUnreliable(1..<3)
+        replica.lead(by: 2, in: 1)
+        #expect(replica.partition.logSummary(epochCount: 1).endOffset == 1)
+        try replica.partition.appendFetched(VirtualReplica.batch(of: 5, from: 3))
+        #expect(replica.partition.rebuildCause == .unreliableRecords)
+        #expect(replica.partition.logSummary(epochCount: 1).endOffset == 8)
     }
 
     @Test(arguments: [1, 2] as [LeaderEpoch])

@@ -30,12 +30,16 @@ extension Partition {
     /// the log any more complete.
     ///
     /// No checksum covers the base offset and the leader epoch of a batch, so a damaged log can look longer than an
-    /// intact log. The summary therefore ends before any unreliable record, and before any epoch above the current
-    /// leader epoch.
+    /// intact log. The summary therefore ends before any epoch above the current leader epoch, and before unreliable
+    /// records at the end of the log. Once the replica has fetched later records, a leader has confirmed the log's end,
+    /// and a lower report would let a shorter log win the election.
     func logSummary(epochCount: Int) -> (endOffset: Offset, epochEnds: [OffsetAndEpoch]) {
         var epochEnds: [OffsetAndEpoch] = []
         let impossibleEpoch = log.epochEntries.first { $0.epoch > assigned.leaderEpoch }
-        let limits = [log.loss?.unreliableOffset, impossibleEpoch?.startOffset]
+        let unreliableTail = log.loss.flatMap {
+            log.logEndOffset <= $0.provenEnd ? $0.unreliableOffset : nil
+        }
+        let limits = [unreliableTail, impossibleEpoch?.startOffset]
         let trustedEnd = limits.compactMap { $0 }.reduce(log.logEndOffset, min)
         var end = trustedEnd
         for entry in log.epochEntries.reversed() where entry.startOffset < end {
