@@ -16,6 +16,9 @@ public struct LogRebuild: Sendable {
     /// The longest time for which the leader may commit records without a follower that delays its fetches. A Kafka
     /// follower pauses for the same time after a failed fetch (`replica.fetch.backoff.ms`).
     static let unreplicatedTimeMax = Duration.seconds(1)
+    /// The longest time for which a follower with damaged or unreliable records waits for an attempt to start. Outside
+    /// the ISR, such a follower receives no records in the meantime.
+    static let queueTimeMax = Duration.seconds(10)
     static let backoff = Duration.seconds(1)
     /// The maximum backoff. It is longer than the time for which the leader retains its tombstones for an abandoned
     /// copy, so that repeated failures cannot prevent the removal of tombstones forever.
@@ -25,6 +28,8 @@ public struct LogRebuild: Sendable {
     public enum Obstacle: Equatable, Sendable {
         /// The log directory has no space for both logs.
         case noSpace
+        /// A move, the other rebuilds or a lack of file descriptors has delayed the attempt for `queueTimeMax`.
+        case busy
         /// The previous attempt has failed with this cause.
         case failure(String)
     }
@@ -48,6 +53,8 @@ public struct LogRebuild: Sendable {
     private var isOutsideISR: Bool
     /// The period in which the follower delays its fetches, or nil if no fetch has been delayed yet.
     private var delay: Delay?
+    /// The time since which the next attempt has been waiting to start, or nil if no attempt is waiting.
+    private var queuedSince: Instant?
     private var failures = 0
     private var retryAt = Instant.zero
 
@@ -124,9 +131,17 @@ public struct LogRebuild: Sendable {
     /// Records the condition that prevents an attempt, or nil if no such condition exists any longer.
     public mutating func setObstacle(_ obstacle: Obstacle?) { self.obstacle = obstacle }
 
+    /// Records that an attempt for damaged or unreliable records is due but must wait. Returns the obstacle once the
+    /// wait has reached its limit.
+    public mutating func attemptQueued(now: Instant) -> Obstacle? {
+        let start = queuedSince ?? now
+        queuedSince = start
+        return now >= start + Self.queueTimeMax ? .busy : nil
+    }
+
     public mutating func attemptStarted(now: Instant) {
         precondition(replacement == nil, "only one replacement can be built at a time")
-        (replacement, obstacle) = (LogReplacement(now: now), nil)
+        (replacement, obstacle, queuedSince) = (LogReplacement(now: now), nil, nil)
     }
 
     /// Records that the replacement was discarded. After a failure, the follower joins the ISR with its own log, and

@@ -42,6 +42,24 @@ struct FutureReplicaTests {
         #expect(replica.partition.log.logEndOffset == 3 && replica.partition.log.health.isWhole)
     }
 
+    @Test func `a follower whose rebuild waits for other rebuilds resumes fetching`() throws {
+        let replica = try VirtualReplica(3)
+        let partition = replica.partition
+        replica.shard.replicaManager.rebuildAttempts = ReplicaRebuilder.concurrentAttemptsMax
+        try partition.log.markUnreliable(1..<3)
+        partition.apply(
+            ReplicaAssignmentState(
+                leader: 2, leaderEpoch: 1, partitionEpoch: PartitionEpoch(1), replicas: [1, 2, 3],
+                inSyncReplicas: [2, 3]))
+        replica.loop.run(.seconds(5))
+        #expect(partition.rebuilder?.admitFetch() == false && partition.rebuildObstacle == nil)
+        replica.loop.run(.seconds(10))
+        #expect(partition.rebuilder?.admitFetch() == true && partition.rebuildObstacle != nil)
+        replica.shard.replicaManager.rebuildAttempts = 0
+        replica.loop.run(.seconds(2))
+        #expect(partition.lifecycle.state == .building(.leader) && partition.rebuildObstacle == nil)
+    }
+
     @Test func `a follower reports the records that it has fetched after its unreliable records`()
         throws
     {

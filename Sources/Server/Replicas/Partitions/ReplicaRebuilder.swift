@@ -104,14 +104,18 @@ final class ReplicaRebuilder {
             let cause = partition.rebuildCause
         else { return }
         let previous = state.obstacle
-        state.setObstacle(findObstacle(isStarting: true))
+        let mayStart =
+            partition.lifecycle.mayStartRebuild(isLogDamaged: cause == .damage)
+            && manager.rebuildAttempts < Self.concurrentAttemptsMax
+            && manager.descriptors.mayOpenFiles()
+        // A follower that has only missed a compaction joins the ISR without waiting for its turn.
+        let delay = mayStart || cause == .missedCompaction ? nil : state.attemptQueued(now: now)
+        state.setObstacle(findObstacle(isStarting: true) ?? delay)
         if let obstacle = state.obstacle {
             if obstacle != previous { report(obstacle) }
             return
         }
-        guard partition.lifecycle.mayStartRebuild(isLogDamaged: cause == .damage),
-            manager.rebuildAttempts < Self.concurrentAttemptsMax, manager.descriptors.mayOpenFiles()
-        else { return }
+        guard mayStart else { return }
         state.attemptStarted(now: now)
         reader = ReplicaReader(partition, replicaManager: manager)
         manager.rebuildAttempts += 1
@@ -260,6 +264,7 @@ extension LogRebuild.Obstacle {
     var description: String {
         switch self {
         case .noSpace: "the log directory has no space for a second copy of the log"
+        case .busy: "the copy waits for a move, for other copies or for file descriptors"
         case .failure(let cause): cause
         }
     }
