@@ -17,23 +17,38 @@ extension Partition {
     package func decideRemoval(of offsets: Range<Offset>, _ reason: RemovalReason)
         -> RemovalPolicy.Decision
     {
+        let decision = context.decideRemoval(
+            of: offsets, in: name, reason, following: followedLeadership,
+            highWatermark: highWatermark)
+        if !offsets.isEmpty, decision != .postpone {
+            replicaManager.removalObserver?(key, offsets, reason, decision)
+        }
+        return decision
+    }
+}
+
+extension ShardContext {
+    /// Returns the decision of the `RemovalPolicy` about the records of the log `name`, and logs that decision. Only
+    /// the removal of a log that cannot be opened calls this method directly.
+    func decideRemoval(
+        of offsets: Range<Offset>, in name: TopicPartition, _ reason: RemovalReason,
+        following followed: PartitionLeadership? = nil, highWatermark: Offset = .zero
+    ) -> RemovalPolicy.Decision {
         let policy = RemovalPolicy(
-            following: followedLeadership, highWatermark: highWatermark,
-            isDeletionHeld: context.isDeletionHeld,
-            isSetAsideEnabled: context.node.setAside.isEnabled)
+            following: followed, highWatermark: highWatermark, isDeletionHeld: isDeletionHeld,
+            isSetAsideEnabled: node.setAside.isEnabled)
         let decision = policy.decide(on: offsets, reason)
         guard !offsets.isEmpty, decision != .postpone else { return decision }
-        replicaManager.removalObserver?(key, offsets, reason, decision)
         let (from, to) = (offsets.lowerBound.rawValue, offsets.upperBound.rawValue)
         if decision.isPermitted {
-            context.node.log.info(
+            node.log.info(
                 "removalPermitted",
                 [
                     "partition": name, "from": from, "to": to, "reason": reason.description,
                     "isSetAside": decision == .setAside,
                 ])
         } else {
-            context.node.log.write(
+            node.log.write(
                 .error, "removalRefused", peer: name.description,
                 ["from": from, "to": to, "reason": reason.description])
         }

@@ -350,7 +350,9 @@ package final class ReplicaLifecycleManager {
         directory.markCheckpointsStale(name)
         context.controlPlane?.run { $0.requestCheckpoints() }
         let (path, fileSystem) = (directory.path(of: name), context.node.world.fileSystem)
-        if isStray || context.isDeletionHeld {
+        // The offsets of an unreadable log are unknown.
+        let offsets = Offset.zero..<Offset(.max)
+        if context.decideRemoval(of: offsets, in: name, isStray ? .stray : .unassigned) != .delete {
             keepStray(name, in: directory) { id throws(LogError) in
                 try PartitionLog.rename(path, to: LogDirectoryName.stray(name, id), on: fileSystem)
             }
