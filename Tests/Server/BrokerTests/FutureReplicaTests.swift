@@ -1,3 +1,4 @@
+import InternalRecords
 import LogStorage
 import Model
 import Ports
@@ -81,6 +82,27 @@ struct FutureReplicaTests {
             from: PartitionLeadership(leader: 2, epoch: epoch))
         replica.loop.run(.seconds(10))
         #expect(replica.partition.log.logEndOffset == (epoch == 2 ? 1 : 3))
+    }
+
+    /// The offset gap shows that a divergent record may have replaced a shared record in a compaction.
+    @Test func `a follower that has missed a failback keeps its shared records for a rebuild`()
+        throws
+    {
+        let replica = try VirtualReplica(3, compacted)
+        let partition = replica.partition
+        _ = try partition.log.append(replicated: VirtualReplica.batch(of: 1, from: 5), now: 0)
+        var (topic, cut) = (MirroredTopicState(), MirroredTopicState.PartitionCut())
+        cut.sharedEndOffset = 2
+        (topic.phaseCode, topic.partitions) = (MirrorPhase.mirroring.rawValue, [cut])
+        partition.apply(PartitionMirrorState(topic, partition: 0))
+        replica.lead(by: 2, in: 1)
+        try partition.truncate(
+            after: OffsetAndEpoch(offset: 2, epoch: 0), leaderStart: 0,
+            from: PartitionLeadership(leader: 2, epoch: 1))
+        replica.loop.run(.seconds(10))
+        #expect(partition.log.logStartOffset == 0 && partition.log.logEndOffset == 2)
+        #expect(partition.rebuildCause == .unreliableRecords)
+        #expect(partition.lifecycle.state == .building(.leader))
     }
 
     /// The future replica is deleted because the other logs in its directory need the space.
