@@ -45,7 +45,7 @@ extension LogScrubber {
         transfer.begin()
     }
 
-    /// Tries to correct a flipped bit in a batch header, because no other replica supplies the batch. Calls `otherwise`
+    /// Tries to restore a field of a batch header, because no other replica supplies the batch. Calls `otherwise`
     /// if the header cannot be corrected.
     private func repairHeader(
         _ run: SegmentScrub, _ corruption: SegmentIntegrityScan.Corruption, isFirstReport: Bool,
