@@ -174,7 +174,10 @@ class Copying(MirrorTestCase):
         mirror = self.mirror("blocked")
         switch, producer = self.hold_switch(mirror, self.source, "blocked")
         self.until("the fence", lambda: "max.message.bytes=78" in self.configs(self.source, "blocked"))
-        self.assertIn("is cancelled", mirror.error_of("--switch", "--topics", "blocked", "--timeout-ms", "4000"))
+        # The timeout is shorter than any request, and the tool must still cancel the switch.
+        error = mirror.error_of("--switch", "--topics", "blocked", "--timeout-ms", "1")
+        # The brokers cancel the switch first if the tool is delayed for several seconds.
+        self.assertRegex(error, "is cancelled|is in the state MIRRORING")
         self.assertIn("Do not move the clients", switch.communicate(timeout=LIMIT)[0])
         self.until("the former config", lambda: "max.message.bytes=400000" in self.configs(self.source, "blocked"))
         self.assertNotIn("gzip", self.configs(self.source, "blocked") + self.configs(self.destination, "blocked"))

@@ -60,6 +60,9 @@ package enum ClusterMirrorsCommand: Tool {
     ]
     /// The default time limit of a command, which must cover the timeout of an open transaction.
     private static let defaultTimeoutMs: Int64 = 120_000
+    /// The shortest time limit of each request of a switch. `--timeout-ms` limits how long the source's producers are
+    /// blocked, and a low value must not also fail the request that cancels the switch.
+    private static let switchRequestTimeoutMin = Duration.seconds(60)
 
     package static func run(_ arguments: Arguments, on host: ToolContext) async throws(ToolFailure)
         -> Int32
@@ -69,7 +72,9 @@ package enum ClusterMirrorsCommand: Tool {
         var command = try command(action, arguments, host)
         let limit = try arguments.number("timeout-ms", in: 1...Int64(Int32.max)) ?? defaultTimeoutMs
         command.timeoutMs = Int32(clamping: limit)
-        let admin = try await host.admin(arguments)
+        let requestLimit =
+            action == .switchOver ? max(.milliseconds(limit), Self.switchRequestTimeoutMin) : nil
+        let admin = try await host.admin(arguments, limit: requestLimit)
         let operation = MirrorOperation(
             command: command, admin: admin, output: host.output, isJSON: arguments.isJSON,
             deadline: await admin.wallTime() + .milliseconds(limit))
