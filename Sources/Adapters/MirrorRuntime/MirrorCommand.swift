@@ -465,7 +465,7 @@ final class MirrorCommand {
         result.selectedTopics = plan.topics.map(\.name)
         result.unprotectedTopics = planner.unprotectedTopics + planner.leftoverTopics
         result.uncertainties = planner.uncertainties(of: plan.topics)
-        result.warnings = planner.warnings(of: .stop, for: plan.topics)
+        result.warnings = planner.warnings(of: .stop, for: plan.topics) + plan.warnings
         let olderCut = planner.olderCut(among: plan.topics).map { [$0] } ?? []
         try report(plan.summary + olderCut, rejection: plan.rejection)
         return planner.stop(plan, for: command)

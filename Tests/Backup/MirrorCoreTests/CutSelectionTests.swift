@@ -165,19 +165,17 @@ struct CutSelectionTests {
         #expect(fixture.store() == [nil, expected])
     }
 
-    @Test(arguments: [(true, Int64(0), true), (false, 0, false), (true, 2, false)])
-    func `a cut that advances by overlapping sweeps is unverified`(
-        assumesLinkDelay: Bool, storedEnd: Int64, isUnverified: Bool
+    @Test(arguments: [true, false])
+    func `an assumption about the delay of the link causes a warning, but no uncertain cut`(
+        assumesLinkDelay: Bool
     ) {
         var fixture = CutFixture(["debit": 1, "plain": 1])
-        fixture.topics[0].state.partitions[0].endOffset = storedEnd
         fixture.reports["debit-0"]?.producers = [.init(producerID: 7)]
         fixture.assumesLinkDelay = assumesLinkDelay
         fixture.attempt([2, 2])
         for partition in ["debit-0", "plain-0"] { fixture.copy(partition, upTo: 2) }
-        #expect(
-            Array(fixture.selection.makeCut().uncertainties.keys) == (isUnverified ? ["debit"] : [])
-        )
+        #expect(fixture.selection.makeCut().uncertainties.isEmpty)
+        #expect((fixture.history.linkDelayWarning != nil) == assumesLinkDelay)
         #expect(fixture.store() == [2, 2])
     }
 

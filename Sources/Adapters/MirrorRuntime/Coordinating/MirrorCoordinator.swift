@@ -111,7 +111,9 @@ final class MirrorCoordinator {
         }
         if let divergenceProblem { problems.append(divergenceProblem) }
         report.problems += problems.map { $0.truncated(toBytes: 2_000) }
-        let warnings = [writableSourceWarning].compactMap { $0 } + following.reported.warnings
+        let warnings =
+            [writableSourceWarning, history.linkDelayWarning].compactMap { $0 }
+            + following.reported.warnings
         report.warnings += warnings.map { $0.truncated(toBytes: 2_000) }
     }
 

@@ -44,6 +44,14 @@ package struct CutHistory {
 
     package var attemptCount: Int { attempts.count }
 
+    /// A warning if a recent attempt depends on the assumption of `OverlappingSweeps` about the link's delay, or nil.
+    package var linkDelayWarning: String? {
+        guard attempts.contains(where: \.assumesLinkDelay) else { return nil }
+        return
+            "A producer commits so often that the cuts are exact only if the one-way delays to the source's "
+            + "brokers differ by at most 10 ms."
+    }
+
     /// Appends an attempt that has all its readings of the high watermarks, and drops the attempts that no copy still
     /// has to reach.
     ///

@@ -195,7 +195,7 @@ package struct CutSelection {
             let completion = CutHistory.Completion(
                 number: history.attempts[indexes.upperBound - 1].number, time: attempt.time)
             for member in existing { found.attempts[member.key] = completion }
-            if !group.producers.isEmpty, let reason = uncertainty(ofCutAt: indexes, existing) {
+            if !group.producers.isEmpty, let reason = uncertainty(ofCutAt: indexes) {
                 for topic in included { found.uncertainties[topic.name] = reason }
             }
             found.omittedTopics.formUnion(
@@ -206,28 +206,17 @@ package struct CutSelection {
     }
 
     /// Returns the reason why the cut that a group with transactions has computed from these attempts may include a
-    /// part of a transaction, or nil if the cut is proven to be consistent.
-    private func uncertainty(ofCutAt indexes: Range<Int>, _ members: [CutGroup.Member]) -> String? {
+    /// part of a transaction, or nil if the producers of all partitions were known.
+    private func uncertainty(ofCutAt indexes: Range<Int>) -> String? {
         let last = history.attempts[indexes.upperBound - 1]
         let unread = partitionsToDescribe.first {
             last.sourcePartitions.contains($0) && last.status(of: $0, progress[$0]) != .reached
                 && history.descriptions[$0]?.attemptNumber ?? 0 < last.number
         }
-        if let unread {
-            return
-                "Partition \(unread) could not be read in the source, so the cut can lack a transaction's part in "
+        return unread.map {
+            "Partition \($0) could not be read in the source, so the cut can lack a transaction's part in "
                 + "that partition."
         }
-        // The order of the readings does not matter if the partitions have received nothing since the stored cut.
-        let hasGrown = members.contains {
-            last.sweeps.last?.highWatermarks[$0.name] != $0.storedEnd
-        }
-        guard hasGrown, history.attempts[indexes].contains(where: \.assumesLinkDelay) else {
-            return nil
-        }
-        return
-            "A producer commits so often that the cut is exact only if the one-way delays to the source's brokers "
-            + "differ by at most 10 ms."
     }
 
     /// Returns the partitions of `__consumer_offsets` to which a group's producers have written.

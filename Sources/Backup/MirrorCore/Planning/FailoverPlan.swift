@@ -20,6 +20,8 @@ package struct FailoverPlan {
     /// The topics whose leaders have seen records in the source that the copies lack, and the topics whose first copy
     /// has begun and is not known to have reached the source's end.
     private(set) var laggingTopics: Set<TopicID> = []
+    /// A warning for each topic whose copy is older than the group offsets of another topic.
+    private var olderCopies: [String] = []
     private let choice: FailoverChoice
     /// The copied offsets beyond the cut of each topic with transactions, and the period of these offsets if known.
     private var excess: [(topic: Identifier, count: Int64, period: Duration?)] = []
@@ -50,11 +52,10 @@ package struct FailoverPlan {
             {
                 let cutTime = time(ofCut: state)
                 plan(&topic, progress, cutTime: cutTime, now: clock.now)
-                if let cutTime, state.uncertainty.isEmpty {
+                if let cutTime {
                     let copyTime = max(
                         cutTime, Self.copyTime(of: topic, progress, now: clock.now) ?? .none)
-                    topic.state.uncertainty = Self.uncertainty(
-                        ofOutput: topic.name, copiedUntil: copyTime, inputs: inputs)
+                    compare(output: topic.name, copiedUntil: copyTime, with: inputs)
                 }
             }
             topics.append(topic)
@@ -123,18 +124,19 @@ package struct FailoverPlan {
         return Timestamp(now.rawValue - lag)
     }
 
-    /// Returns the uncertainty of a topic whose copy ends before the group offsets of another topic were read, or an
-    /// empty string. Without transactions, the mirror cannot see whether the topic has the output of these groups.
-    private static func uncertainty(
-        ofOutput topic: Identifier, copiedUntil copyTime: Timestamp,
-        inputs: [(name: Identifier, time: Timestamp)]
-    ) -> String {
+    /// Records a warning if a topic's copy ends before the group offsets of another topic were read. Without
+    /// transactions, the mirror cannot see whether the topic has the output of these groups.
+    private mutating func compare(
+        output topic: Identifier, copiedUntil copyTime: Timestamp,
+        with inputs: [(name: Identifier, time: Timestamp)]
+    ) {
         guard let input = inputs.first(where: { $0.name != topic && $0.time > copyTime }) else {
-            return ""
+            return
         }
-        return
+        olderCopies.append(
             "The copy of topic \(topic) is older than the group offsets of topic \(input.name). If an application "
-            + "reads \(input.name) and writes \(topic), move its group back, or its latest output stays missing."
+                + "reads \(input.name) and writes \(topic), move its group back, or its latest output stays missing."
+        )
     }
 
     /// Records what an exact failover would set aside in a topic with transactions.
@@ -171,6 +173,9 @@ package struct FailoverPlan {
     }
 
     // MARK: Descriptions
+
+    /// The warnings about applications without transactions, whose group offsets can be ahead of their output.
+    package var warnings: [String] { Self.limited(olderCopies) }
 
     /// The reason why the failover needs the operator's choice, with both choices, or nil if the failover may proceed.
     package var rejection: String? {
