@@ -128,6 +128,20 @@ struct MirrorFailoverTests {
         #expect(try fixture.planner().mirror.topics.map(\.state.phase) == [.mirroring, .failed])
     }
 
+    @Test(arguments: [true, false])
+    func `the failover of a failed topic is incomplete if it includes a topic that is being copied`(
+        includesOther: Bool
+    ) throws {
+        var fixture = try withCut()
+        try fixture.discover("deleted")
+        try fixture.submit(fixture.planner().follow(MirrorFixture.source(), configs: [:]))
+        let topics = try fixture.planner().mirror.topics
+        try #require(topics.map(\.state.phase) == [.failed, .mirroring])
+        try fixture.stop(includesOther ? topics : [topics[0]])
+        let failure = try fixture.planner().mirror.topics[0].state.failure
+        #expect(includesOther ? failure.contains("no longer has the topic") : failure.isEmpty)
+    }
+
     @Test func `the schemas start with the first topic and fail over with the last topic`() throws {
         var fixture = try withCut()
         let implied = try [[], ["_.*"]].map {

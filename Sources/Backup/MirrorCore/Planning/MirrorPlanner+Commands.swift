@@ -163,10 +163,16 @@ extension MirrorPlanner {
             return
                 "The topic had not caught up with the source, so it lacks records and group offsets."
         }
-        guard state.isOmitted else { return "" }
-        return
-            "The topic has failed over at an older cut than the topics to which transactions connect it. "
-            + "The transactions after that cut can be incomplete."
+        if state.isOmitted {
+            return
+                "The topic has failed over at an older cut than the topics to which transactions connect it. "
+                + "The transactions after that cut can be incomplete."
+        }
+        // A command that selects only failed topics asks for their state at the time of the failure.
+        guard state.phase == .failed, plan.topics.contains(where: \.state.phase.isCopying) else {
+            return ""
+        }
+        return "The mirror had stopped copying the topic before the failover. \(state.failure)"
     }
 
     /// Returns the distinct reasons why the mirror cannot verify the consistency of the cuts of `topics`.
