@@ -270,9 +270,9 @@ final class MirrorCommand {
             guard let id = image.topicID(named: name) else { continue }
             if image.mirroredTopic(id)?.state.phase ?? .stopped == .stopped { existing[name] = id }
         }
-        client.candidates(configs, comparing: Set(existing.keys), in: topology) { [self] found in
-            guard let candidates = found.value else {
-                let cause = found.error?.description ?? ""
+        client.candidates(configs, comparing: Set(existing.keys), in: topology) {
+            [self] candidates, failure in
+            if let cause = failure?.description {
                 return reject(
                     MirrorError(
                         "Nothing has changed, because the clusters cannot be compared. \(cause)"))

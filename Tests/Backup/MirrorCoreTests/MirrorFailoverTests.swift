@@ -47,6 +47,24 @@ struct MirrorFailoverTests {
         return (fixture, origin)
     }
 
+    /// Fails over `orders` at offset 10, and compares the topic with its former source.
+    private func compareAfterFailover(_ source: SourceTopicConfigs, sourceEnd: Int64, isKnown: Bool)
+        throws -> MirrorPlanner.FormerSourceTopics
+    {
+        var (fixture, configs) = (try withCut(), source)
+        try fixture.run(.stop)
+        let report = ClusterMirrorReport.Partition(
+            logEndOffset: 10, sharedEndOffset: 10, isAligned: true)
+        try fixture.submit(fixture.planner().advance(fixture.progress(report)))
+        configs.mirrorState?.sourceTopicID = try fixture.topic().id.uuid
+        let candidates = MirrorFixture.source().map {
+            MirrorPlanner.Candidate($0.key, $0.value, configs, logEnds: [sourceEnd])
+        }
+        return try fixture.planner().compare(
+            withFormerSource: candidates, fixture.progress(report),
+            knownDiverged: isKnown ? ["orders"] : [])
+    }
+
     @Test func `a failover at a cut inside a batch records the end of that batch`() throws {
         var fixture = try withCut()
         try fixture.run(.stop)
@@ -56,6 +74,26 @@ struct MirrorFailoverTests {
         let state = try fixture.topic().state
         #expect(
             state.partitions == [.init(endOffset: 13, stableOffset: 13)] && state.failure.isEmpty)
+    }
+
+    @Test(arguments: [
+        // The former source's high watermark, whether the topic has diverged earlier, and the expected state.
+        (Int64(11), false, "diverged"), (10, false, "writable"), (0, true, "diverged"),
+    ])
+    func `a former source is reported as diverged or as writable`(
+        sourceEnd: Int64, isKnown: Bool, expected: String
+    ) throws {
+        let found = try compareAfterFailover(.init(), sourceEnd: sourceEnd, isKnown: isKnown)
+        #expect(found.diverged == (expected == "diverged" ? ["orders"] : []))
+        #expect(found.writable == (expected == "writable" ? ["orders"] : []))
+    }
+
+    @Test func `a former source to which a topic has moved back is not reported`() throws {
+        var configs = SourceTopicConfigs()
+        configs.mirrorState = MirroredTopicState(
+            phaseCode: MirrorPhase.stopped.rawValue, sourceClusterID: "destination",
+            failoverEpoch: 1_000_000, partitions: [.init(endOffset: 10)])
+        #expect(try compareAfterFailover(configs, sourceEnd: 10, isKnown: false) == .init())
     }
 
     @Test func `a group offset below the log start offset moves to that offset`() throws {

@@ -76,6 +76,11 @@ class Lag(LagTestCase):
         # The other producer may have written its first transaction to an offline partition.
         self.assertRegex(mirror.error_of("--stop", "--topics", "unrelated"), "Unverified: .* could not be read")
 
+        # The offline partition neither fails the failover of a topic without transactions, nor hides a later write.
+        mirror.tool("--stop", "--topics", "events")
+        write(source, "events", "c")
+        self.until("the divergence", lambda: "accept writes to topic events" in str(mirror.describe()["problems"]))
+
     def test_a_failover_keeps_plain_records_and_needs_a_choice_for_old_transactions(self):
         source, destination = self.cluster(0), self.cluster(1)
         topics = ["exact", "kept", "plain"]

@@ -61,12 +61,17 @@ extension MirrorCoordinator {
             let keys = MirroredTopicState.fence.keys.sorted()
             source.configs(of: names, keys: keys, includesState: true) { [self] found in
                 guard let configs = found.value?.configs else { return then(nil) }
-                source.candidates(configs, comparing: Set(names), in: topology) { [self] in
-                    guard let candidates = $0.value else { return then(nil) }
+                source.candidates(configs, comparing: Set(names), in: topology) {
+                    [self] candidates, failure in
+                    // An unreadable partition must neither hide the writes to the other partitions, nor end the report
+                    // of an earlier write.
+                    let known = failure == nil ? [] : divergedTopics
                     manager.queryProgress(ClusterMirrorQuery(mirrorName: name)) { progress in
-                        then(
-                            Result { try planner.compare(withFormerSource: candidates, progress) }
-                                .value)
+                        let result = Result {
+                            try planner.compare(
+                                withFormerSource: candidates, progress, knownDiverged: known)
+                        }
+                        then(result.value)
                     }
                 }
             }

@@ -76,31 +76,32 @@ extension SourceCluster {
         return configs
     }
 
-    /// Returns the topics of `configs` with their high watermarks, in the order of their names.
+    /// Returns the topics of `configs` with their high watermarks, in the order of their names. If a partition cannot
+    /// be read, its high watermark is 0, and `then` also receives the failure.
     ///
     /// - Parameter compared: The topics whose high watermarks are read.
     func candidates(
         _ configs: [Identifier: SourceTopicConfigs], comparing compared: Set<Identifier>,
-        in topology: ClusterTopology, then: @escaping Completion<[MirrorPlanner.Candidate]>
+        in topology: ClusterTopology,
+        then: @escaping ([MirrorPlanner.Candidate], _ failure: BackupError?) -> Void
     ) {
         let partitions = topology.partitions.keys.filter { compared.contains($0.topic) }.sorted()
-        offsets(.latest, of: partitions, in: topology) { ends in
-            if let missing = partitions.first(where: { ends.values[$0] == nil }) {
-                let cause = ends.failure?.description ?? ""
-                return then(
-                    .failure(BackupError("The source's log of \(missing) cannot be read. \(cause)"))
-                )
+        let online = partitions.filter { topology.partitions[$0]?.leader != BrokerID.none }
+        offsets(.latest, of: online, in: topology) { ends in
+            let failure = partitions.first { ends.values[$0] == nil }.map {
+                let cause = ends.failure?.description ?? "The partition has no leader."
+                return BackupError("The source's log of \($0) cannot be read. \(cause)")
             }
             let (topics, logs) = (
                 SourceTopic.all(in: topology), Dictionary(grouping: partitions, by: \.topic)
             )
             let candidates = configs.sorted { $0.key < $1.key }.compactMap { name, configs in
-                let logEnds = (logs[name] ?? []).compactMap { ends.values[$0]?.rawValue }
+                let logEnds = (logs[name] ?? []).map { ends.values[$0]?.rawValue ?? 0 }
                 return topics[name].map {
                     MirrorPlanner.Candidate(name, $0, configs, logEnds: logEnds)
                 }
             }
-            then(.success(candidates))
+            then(candidates, failure)
         }
     }
 

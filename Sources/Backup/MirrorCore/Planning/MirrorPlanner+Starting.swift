@@ -307,16 +307,23 @@ extension MirrorPlanner {
     }
 
     /// Compares the topics that have failed over with their former source. Throws if a leader has not reported.
-    package func compare(withFormerSource candidates: [Candidate], _ progress: MirrorProgress)
-        throws(MirrorError) -> FormerSourceTopics
-    {
+    ///
+    /// - Parameter knownDiverged: The topics that remain diverged although the candidates show no later record.
+    package func compare(
+        withFormerSource candidates: [Candidate], _ progress: MirrorProgress,
+        knownDiverged: [Identifier]
+    ) throws(MirrorError) -> FormerSourceTopics {
         var result = FormerSourceTopics()
         for candidate in candidates {
             guard let topic = image.topic(named: candidate.name) else { continue }
             switch try ownership(of: topic, candidate, progress) {
             case .diverged(let failover) where failover.promoted == .local:
                 result.diverged.append(candidate.name)
-            case .failedOver where !candidate.configs.isFenced:
+            case .failedOver where knownDiverged.contains(candidate.name):
+                result.diverged.append(candidate.name)
+            // After a later failover in the opposite direction, the other cluster's mirror makes the comparison.
+            case .failedOver(let failover)
+            where failover.promoted == .local && !candidate.configs.isFenced:
                 result.writable.append(candidate.name)
             case .unrelated, .mirroring, .failedOver, .diverged: break
             }
