@@ -372,16 +372,36 @@ final class MirrorCommand {
                 result.warnings.append(warning)
             }
             let fenced = topics.filter { $0.state.wasSwitched && !$0.state.areProducersStopped }
-            client.configs(of: fenced.map(\.name), keys: MirroredTopicState.fence.keys.sorted()) {
+            client.configs(of: fenced.map(\.name), keys: SwitchFence.configNames) {
                 [self] found in
                 if let problem = found.error?.description ?? found.value?.problem {
                     return reject(Self.uncheckedSource(problem))
                 }
                 // If the source topic is still read-only, only transaction markers can have been appended after the
                 // last cut.
-                let writable = topics.filter { found.value?.configs[$0.name]?.isFenced != true }
-                writable.isEmpty ? finish() : compareEnds(of: writable, with: client, in: topology)
+                let readOnly = Set((found.value?.configs ?? [:]).filter(\.value.isFenced).keys)
+                let writable = topics.filter { !readOnly.contains($0.name) }
+                completeFences(of: readOnly.sorted(), with: client) { [self] in
+                    guard !writable.isEmpty else { return finish() }
+                    compareEnds(of: writable, with: client, in: topology)
+                }
             }
+        }
+    }
+
+    /// Records in the source that the switch of these read-only topics has completed. A failure is only a warning,
+    /// because the topics stay read-only.
+    private func completeFences(
+        of topics: [Identifier], with client: SourceCluster, then: @escaping () -> Void
+    ) {
+        guard !topics.isEmpty else { return then() }
+        client.fence(topics, with: .completed, validateOnly: command.isDryRun) { [self] error in
+            if let error {
+                result.warnings.append(
+                    "A Martlet source reports this switch as incomplete until you repeat the command, because "
+                        + "the source's topic configs cannot be changed: \(error)")
+            }
+            then()
         }
     }
 

@@ -95,11 +95,35 @@ extension ClusterMirrorReport: ExtensionMessage {
     public static var tag: UInt32 { ClusterMirrorQuery.tag }
 }
 
-extension MirroredTopicState: ClusterMirrorMessage {
-    /// The configs that make a source topic read-only for a switch. A transaction marker has 78 bytes and is never
-    /// compressed, so open transactions can still end. Every compressed data batch is larger.
-    public static let fence = ["compression.type": "gzip", "max.message.bytes": "78"]
+/// The topic configs with which a switch makes a source topic read-only. A transaction marker has 78 bytes and is never
+/// compressed, so open transactions can still end. Every compressed data batch has more than 79 bytes.
+///
+/// The raw value is `max.message.bytes`, from which the source can see whether the switch has completed.
+public enum SwitchFence: String, Sendable {
+    /// The switch is in progress or was interrupted, so it is possible that no cluster accepts writes.
+    case pending = "78"
+    /// The destination has taken over the topic.
+    case completed = "79"
 
+    /// The names of the configs, in ascending order.
+    public static let configNames = pending.configs.keys.sorted()
+
+    /// Returns nil unless a topic is fenced.
+    ///
+    /// - Parameter config: Returns the value of one of the topic's configs.
+    public init?(config: (_ name: String) -> String?) {
+        guard let fence = config("max.message.bytes").flatMap(Self.init(rawValue:)),
+            fence.configs.allSatisfy({ config($0.key) == $0.value })
+        else { return nil }
+        self = fence
+    }
+
+    public var configs: [String: String] {
+        ["compression.type": "gzip", "max.message.bytes": rawValue]
+    }
+}
+
+extension MirroredTopicState: ClusterMirrorMessage {
     /// The phase of the topic. An unknown code counts as `failed`, which keeps the topic read-only.
     public var phase: MirrorPhase {
         get { MirrorPhase(rawValue: phaseCode) ?? .failed }

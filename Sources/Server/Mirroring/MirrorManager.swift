@@ -78,12 +78,13 @@ package final class MirrorManager {
         }
     }
 
-    /// The topics that the switch of another cluster's mirror has made read-only. Only the first shard reports them.
+    /// The topics that an incomplete switch of another cluster's mirror has made read-only. Only the first shard
+    /// reports these topics.
     package var fencedTopics: [Identifier] {
         guard context.index == 0, !context.isClosed else { return [] }
         let image = context.image
         var names: [Identifier] = []
-        image.forEachTopic { if image.isFenced(topic: $0.name) { names.append($0.name) } }
+        image.forEachTopic { if image.fence(ofTopic: $0.name) == .pending { names.append($0.name) } }
         return names
     }
 

@@ -14,7 +14,7 @@ extension FailoverScenario {
     private func fencedTopics(in site: SimulatedSite) -> [Identifier] {
         let image = site.cluster.checker.committedMetadata
         var names: [Identifier] = []
-        image.forEachTopic { if image.isFenced(topic: $0.name) { names.append($0.name) } }
+        image.forEachTopic { if image.fence(ofTopic: $0.name) != nil { names.append($0.name) } }
         return names
     }
 

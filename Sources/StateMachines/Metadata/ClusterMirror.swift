@@ -152,11 +152,9 @@ extension MetadataImage {
         return MirroredTopic(id: id, name: topic.name, state: state)
     }
 
-    /// Returns true if a topic has the configs with which the switch of another cluster's mirror makes it read-only.
-    public func isFenced(topic name: Identifier) -> Bool {
-        MirroredTopicState.fence.allSatisfy {
-            config($0.key, of: ConfigResource(.topic, name)) == $0.value
-        }
+    /// Returns the fence with which the switch of another cluster's mirror has made a topic read-only, or nil.
+    public func fence(ofTopic name: Identifier) -> SwitchFence? {
+        SwitchFence { config($0, of: ConfigResource(.topic, name)) }
     }
 
     /// Returns the group offsets of a mirrored topic's newest cut.

@@ -233,7 +233,7 @@ struct MirrorPlannerTests {
     {
         let fixture = try started(["mirror.topic.properties.exclude": "segment.*"])
         var configs = SourceTopicConfigs()
-        configs.values = MirroredTopicState.fence.merging([
+        configs.values = SwitchFence.pending.configs.merging([
             "retention.ms": "5", "min.insync.replicas": "3", "segment.ms": "1000",
             "vendor.option": "x",
             "remote.storage.enable": "true",

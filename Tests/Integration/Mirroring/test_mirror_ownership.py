@@ -3,7 +3,7 @@
 import re
 import shlex
 
-from confluent_kafka import Producer
+from confluent_kafka import KafkaError, Producer
 
 from support.cluster import run
 from support.console.console_data import client_settings, commit, committed
@@ -72,6 +72,19 @@ class Ownership(MirrorTestCase):
         run(*shlex.split(command)[1:])
         self.until("the former configs", lambda: self.admin(self.source, *describe) == before)
         self.until("the warning", lambda: "Both clusters accept writes" in str(mirror.describe()["warnings"]))
+
+    def test_the_source_reports_its_fence_only_until_the_switch_has_completed(self):
+        def is_reported():
+            report = run("doctor", "--bootstrap-server", self.source.bootstrap, check=False).stdout
+            return re.search(r"has made .*completing.* read-only", report)
+
+        self.source.create_topic("completing", 1)
+        switch, producer = self.hold_switch(self.mirror("completing"), self.source, "completing")
+        self.until("the finding", is_reported)
+        producer.commit_transaction(LIMIT)
+        self.assertIn("Point the clients at this cluster now.", switch.communicate(timeout=LIMIT)[0])
+        self.until("the end of the finding", lambda: not is_reported())
+        self.assertEqual(write(self.source, "completing", [""]).code(), KafkaError.MSG_SIZE_TOO_LARGE)
 
     def test_a_failback_needs_consent_for_records_that_were_written_while_the_fence_was_removed(self):
         self.source.create_topic("unfenced", 1)

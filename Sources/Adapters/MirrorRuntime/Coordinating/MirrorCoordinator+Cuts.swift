@@ -170,7 +170,7 @@ extension MirrorCoordinator {
         _ topics: [Identifier], in topology: ClusterTopology,
         then: @escaping (_ isFenced: Bool, _ problem: String?) -> Void
     ) {
-        let keys = MirroredTopicState.fence.keys.sorted()
+        let keys = SwitchFence.configNames
         source.gather(
             topology.brokers, { source.configs(of: topics, keys: keys, from: .node($0), then: $1) }
         ) {

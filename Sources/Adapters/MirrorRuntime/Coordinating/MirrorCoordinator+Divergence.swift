@@ -58,7 +58,7 @@ extension MirrorCoordinator {
         source.topology(ofCluster: planner.mirror.definition.sourceClusterID) { [self] result in
             guard let topology = result.value else { return then(nil) }
             let names = stopped.filter { topology.partitions[TopicPartition($0, 0)] != nil }
-            let keys = MirroredTopicState.fence.keys.sorted()
+            let keys = SwitchFence.configNames
             source.configs(of: names, keys: keys, includesState: true) { [self] found in
                 guard let configs = found.value?.configs else { return then(nil) }
                 source.candidates(configs, comparing: Set(names), in: topology) {

@@ -105,9 +105,12 @@ extension SourceCluster {
         }
     }
 
-    /// Makes source topics read-only by setting `MirroredTopicState.fence`. `then` receives nil on success.
-    func fence(_ topics: [Identifier], validateOnly: Bool, then: @escaping (ClientError?) -> Void) {
-        let configs = MirroredTopicState.fence.sorted { $0.key < $1.key }.map {
+    /// Makes source topics read-only. `then` receives nil on success.
+    func fence(
+        _ topics: [Identifier], with fence: SwitchFence = .pending, validateOnly: Bool,
+        then: @escaping (ClientError?) -> Void
+    ) {
+        let configs = fence.configs.sorted { $0.key < $1.key }.map {
             MirroredTopicState.ReplacedConfig(name: $0.key, value: $0.value)
         }
         alterConfigs(topics.map { ($0, configs) }, validateOnly: validateOnly, then: then)

@@ -18,9 +18,9 @@ extension MirrorPlanner {
     {
         let present = image.dictionary(of: ConfigResource(.topic, topic))
         var (changes, rejected): ([ClusterMirrorChange.TopicConfig], [String]) = ([], [])
-        let ignored = source.isFenced ? MirroredTopicState.fence : [:]
+        let ignored = source.isFenced ? SwitchFence.configNames : []
         for (name, value) in source.values.sorted(by: { $0.key < $1.key })
-        where ignored[name] == nil && settings.copies(config: name) {
+        where !ignored.contains(name) && settings.copies(config: name) {
             do throws(ConfigError) {
                 let isNeeded = source.neededNames.contains(name) || differsFromDefault(name, value)
                 let wanted = try isNeeded ? TopicConfiguration.check(name, value) : nil

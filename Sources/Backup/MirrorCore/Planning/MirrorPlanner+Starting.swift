@@ -289,7 +289,7 @@ extension MirrorPlanner {
             local: .init(
                 clusterID: clusterID, topicID: topic.id.uuid, mirrorState: state,
                 logEnds: try logEnds(of: topic, progress),
-                isFenced: image.isFenced(topic: topic.name)),
+                isFenced: image.fence(ofTopic: topic.name) != nil),
             remote: .init(
                 clusterID: mirror.definition.sourceClusterID, topicID: candidate.topic.id.uuid,
                 mirrorState: candidate.configs.mirrorState, logEnds: candidate.logEnds,
@@ -399,7 +399,7 @@ extension MirrorPlanner {
         }
         // A switch may have made this topic read-only. The other configs follow once the shared records are verified.
         let unfencing = configChanges(of: name, to: candidate.configs).changes.filter {
-            MirroredTopicState.fence[$0.name] != nil
+            SwitchFence.configNames.contains($0.name)
         }
         return TopicChange(
             name: name, topicID: topic.id.uuid, state: state.encoded(),

@@ -38,13 +38,11 @@ package struct SourceTopicConfigs: Equatable, Sendable {
 
     package init() {}
 
-    package var isFenced: Bool {
-        MirroredTopicState.fence.allSatisfy { values[$0.key] == $0.value }
-    }
+    package var isFenced: Bool { SwitchFence { values[$0] } != nil }
 
     /// The topic's own values of the configs that the fence replaces.
     package var configsBeforeFence: [MirroredTopicState.ReplacedConfig] {
-        MirroredTopicState.fence.keys.sorted().map {
+        SwitchFence.configNames.map {
             .init(name: $0, value: ownNames.contains($0) && !isFenced ? values[$0] : nil)
         }
     }

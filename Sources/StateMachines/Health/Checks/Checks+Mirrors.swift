@@ -145,7 +145,7 @@ extension MirrorObservation {
 
 extension ClusterObservations {
     /// Reports the topics that the switch of a mirror has made read-only in this cluster, which is the mirror's source.
-    /// The source cannot know whether that switch has finished.
+    /// The destination has not confirmed that this switch has completed.
     var fenceFindings: [HealthFinding] {
         let names = Set(nodesWithCurrentMetadata.flatMap(\.fencedTopics)).sorted()
         guard let first = names.first else { return [] }
@@ -153,7 +153,8 @@ extension ClusterObservations {
             HealthFinding(
                 .warning, .mirrorFence,
                 "The switch of a mirror has made \(abbreviatedList(names)) read-only in this cluster.",
-                evidence: "max.message.bytes is too low for any record",
+                evidence:
+                    "max.message.bytes is too low for any record, and the destination has not confirmed the switch",
                 remedies: [.completeSwitch, .removeFence(of: first)]
             ).about(partitions: partitions.map(\.name).filter { names.contains($0.topic) })
         ]

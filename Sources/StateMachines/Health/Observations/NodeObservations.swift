@@ -77,7 +77,7 @@ package struct NodeObservations: Hashable, Sendable {
     package var setAside: [SetAsideSummary] = []
     package var tieredPartitions: [TieredPartitionStatus] = []
     package var mirrors: [MirrorObservation] = []
-    /// The topics that the switch of another cluster's mirror has made read-only.
+    /// The topics that an incomplete switch of another cluster's mirror has made read-only.
     package var fencedTopics: [Identifier] = []
 
     package init(id: BrokerID, now: Timestamp) { (self.id, self.now) = (id, now) }
