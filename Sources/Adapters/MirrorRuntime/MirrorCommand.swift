@@ -414,8 +414,13 @@ final class MirrorCommand {
     private func compareEnds(
         of topics: [MirroredTopic], with client: SourceCluster, in topology: ClusterTopology
     ) {
+        let sourceTopics = SourceTopic.all(in: topology)
+        // A partition that the source has added since the last cut must be empty.
         let expected = topics.flatMap { topic in
-            zip(topic.partitionNames, topic.state.partitions).map { ($0, $1.endOffset) }
+            let cuts = topic.state.partitions
+            return (0..<max(cuts.count, sourceTopics[topic.name]?.partitionCount ?? 0)).map {
+                (TopicPartition(topic.name, Int32($0)), $0 < cuts.count ? cuts[$0].endOffset : 0)
+            }
         }
         client.offsets(.latest, of: expected.map(\.0), in: topology, replicaID: .max) {
             [self] ends in

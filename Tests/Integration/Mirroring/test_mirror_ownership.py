@@ -86,6 +86,14 @@ class Ownership(MirrorTestCase):
         self.until("the end of the finding", lambda: not is_reported())
         self.assertEqual(write(self.source, "completing", [""]).code(), KafkaError.MSG_SIZE_TOO_LARGE)
 
+    def test_the_check_after_a_switch_finds_the_records_of_a_new_partition_of_the_source(self):
+        self.source.create_topic("growing", 1)
+        mirror = self.mirror("growing")
+        mirror.tool("--stop", "--topics", "growing")
+        self.admin(self.source, "topics", "--alter", "--topic", "growing", "--partitions", "2")
+        self.until("the write", lambda: write(self.source, "growing", "a", partition=1) is None)
+        self.assertIn("from offset 0 on in growing-1", mirror.error_of("--switch", "--topics", "growing"))
+
     def test_a_failback_needs_consent_for_records_that_were_written_while_the_fence_was_removed(self):
         self.source.create_topic("unfenced", 1)
         write(self.source, "unfenced", "a")
