@@ -129,6 +129,7 @@ class Ownership(MirrorTestCase):
                 source.create_topic(topic, 1)
             mirror = self.start_mirror(source, self.destination, "unreachable-.*")
             self.addCleanup(mirror.tool, "--stop", "--topics", ".*", check=False)
+            self.wait_for_cut(mirror, "unreachable-stopped", [0])
             mirror.tool("--stop", "--topics", "unreachable-stopped")
         for command in ("--start", "--yes"), ("--switch",):
             self.assertIn("The source is unavailable", mirror.error_of(*command, "--topics", "unreachable-.*"))
