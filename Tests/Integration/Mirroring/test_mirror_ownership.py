@@ -89,6 +89,7 @@ class Ownership(MirrorTestCase):
     def test_the_check_after_a_switch_finds_the_records_of_a_new_partition_of_the_source(self):
         self.source.create_topic("growing", 1)
         mirror = self.mirror("growing")
+        self.wait_for_cut(mirror, "growing", [0])
         mirror.tool("--stop", "--topics", "growing")
         self.admin(self.source, "topics", "--alter", "--topic", "growing", "--partitions", "2")
         self.until("the write", lambda: write(self.source, "growing", "a", partition=1) is None)
