@@ -352,7 +352,8 @@ let libraryNames = [
     "MartletStreamsTesting", "MartletStreamsSimulation",
 ]
 
-// A broker runs almost none of this code. Keeping it apart from the broker's code saves memory (decision 0131).
+// A broker runs almost none of this code. Keeping it apart from the broker's code saves memory
+// (docs/design/build-and-tests.md).
 let foldersLinkedLast = ["Client", "Streams", "Schemas", "Connect", "Backup", "Console", "Tools"]
     .map { "Sources/\($0)" }
 
@@ -485,7 +486,7 @@ func profileFlags() -> [String] {
         .flatMap { ["-Xfrontend", $0] }
 }
 
-/// How a module is compiled. Decisions 0168 and 0303 have the measurements.
+/// How a module is compiled. Decisions 0168 and 0303 give the reasons.
 enum Optimization {
     /// For small modules in which tests and simulations spend most of their time. `make test` optimizes them too.
     case innerLoop
@@ -497,7 +498,8 @@ enum Optimization {
     case size
     /// For code generators and test programs. No profile optimizes this code.
     case buildTime
-    /// For the modules that `Tests/Mutants/mutants.py` replaces. No other module inlines their code (decision 0299).
+    /// For the modules that `Tests/Mutants/mutants.py` replaces. No other module inlines their code
+    /// (docs/design/build-and-tests.md).
     case mutation
 
     /// Whether the debug build optimizes the module. Only the Makefile sets this profile, not a dependent package.
@@ -534,8 +536,9 @@ func settings(_ optimization: Optimization = .speed) -> [SwiftSetting] {
     ]
 }
 
-/// The static runtime exports every symbol by default, which adds 2 MiB to each process (decision 0131).
-/// The runtime also refers to a version of `hypotf` that glibc 2.34 lacks, so CPlatform replaces it (decision 0302).
+/// The static runtime exports every symbol by default, which adds 2 MiB to each process
+/// (docs/design/build-and-tests.md). The runtime also refers to a version of `hypotf` that glibc 2.34 lacks, so
+/// CPlatform replaces it (decision 0302).
 func symbolFlags() -> [String] { ["-Xlinker", "--no-export-dynamic", "-Xlinker", "--wrap=hypotf"] }
 
 /// The simulator is single-threaded, so its release build uses non-atomic reference counting. This is limited to x86-64
@@ -556,7 +559,7 @@ func nonAtomicReferenceCounting() -> [String] {
 }
 
 /// Renames the internal Swift modules, such as `Model` to `_MartletModel`, because module names must be unique in a
-/// program. Compiler aliases let the sources import them by their short names (decision 0099).
+/// program. Compiler aliases let the sources import them by their short names (docs/design/build-and-tests.md).
 ///
 /// The linker receives the modules in alphabetical order, so those in `last` get the prefix `_Martlet_`.
 func prefixingInternalModules(of targets: [Target], linkingLast last: [Target]) -> [Target] {

@@ -1,7 +1,7 @@
 import Testing
 
 /// Every application reaches the cluster through one client layer, so that a fix applies to all of them
-/// (decision 0169).
+/// (docs/design/client.md).
 @Suite("One client layer")
 struct ClientLayerTests {
     /// Returns the names of the files outside the server whose code contains `text`.

@@ -1,4 +1,4 @@
-/// The check of the dependencies between the folders of a module (decision 0087).
+/// The check of the dependencies between the folders of a module (docs/design/build-and-tests.md).
 struct ModuleStructure {
     let name: String
     /// The module's hand-written Swift files. Generated code exists only in the build directory.

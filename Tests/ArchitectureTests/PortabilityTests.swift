@@ -1,7 +1,7 @@
 import Testing
 
-/// Code that defines and tests topologies must not need Linux (decision 0232). These tests check the sources. They do
-/// not compile the sources for another system.
+/// Code that defines and tests topologies must not need Linux (docs/design/streams.md). These tests check the sources.
+/// They do not compile the sources for another system.
 @Suite("Portability of the DSL and the test driver")
 struct PortabilityTests {
     private let tree = SourceTree.shared

@@ -1,6 +1,6 @@
 import Testing
 
-/// The listings in `docs/api` make every change of the public API visible in a review (decision 0231).
+/// The listings in `docs/api` make every change of the public API visible in a review (docs/design/build-and-tests.md).
 @Suite("Public API")
 struct PublicAPITests {
     private let tree = SourceTree.shared

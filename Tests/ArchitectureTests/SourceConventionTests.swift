@@ -52,7 +52,7 @@ struct SourceConventionTests {
                     let isFromTable = ["Remedy.", "remedies"].contains {
                         line.containsBytes(of: $0)
                     }
-                    #expect(isFromTable, "\(file.path):\(number): use a Remedy (decision 0361)")
+                    #expect(isFromTable, "\(file.path):\(number): use a Remedy")
                 }
             }
         }
@@ -81,7 +81,7 @@ struct SourceConventionTests {
         let modules = ["MartletClient", "StreamsCore", "StreamsDSL"]
         expectNone(
             of: ["package import "], in: tree.sources.filter { modules.contains($0.module) },
-            "this prevents specialization for the application's types (decision 0112)")
+            "this prevents specialization for the application's types (docs/design/streams.md)")
     }
 
     /// With optimization, Swift 6.3 can lose the elements of a tuple that were written before a suspension

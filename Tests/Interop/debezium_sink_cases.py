@@ -286,7 +286,7 @@ CASES = {
     "placeholder": Case([change("c", ROW, 1, "a"), change("u", ROW, 1, "__debezium_unavailable_value")]),
 }
 
-# Maps the type of a column that Debezium creates to the type that Martlet creates instead (decision 0248).
+# Maps the type of a column that Debezium creates to the type that Martlet creates instead (docs/design/connect.md).
 WIDER_TYPES = {
     POSTGRESQL: {
         **{f"numeric({size}){array}": f"numeric{array}" for size in ("10,2", "20,0", "38,2") for array in ("", "[]")},

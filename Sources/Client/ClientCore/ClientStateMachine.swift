@@ -16,7 +16,7 @@ public struct ClientStateMachine {
     var metadata: MetadataCache
     /// The server that has not yet responded to the last Metadata request, if any. A retry prefers another server,
     /// because a leader that is isolated from the cluster closes connections to make clients use other brokers
-    /// (decision 0066).
+    /// (docs/design/replication.md).
     private var pendingMetadataServer: ServerAddress?
     var calls: PendingCallTable
     var producer: ProducerStateMachine?

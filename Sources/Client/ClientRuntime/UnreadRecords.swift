@@ -5,7 +5,7 @@ package import Records
 internal import Synchronization
 
 /// The batch from which the application is reading. Taking a record costs one atomic operation, and needs neither a
-/// lock nor a reference to an object (decision 0234).
+/// lock nor a reference to an object (docs/design/client.md).
 package final class OpenBatch: Sendable {
     /// The bit of `cursor` that prevents the application from taking further records.
     private static var closedBit: Int { 1 << 62 }

@@ -4,7 +4,7 @@ internal import ConnectDatabase
 internal import SQLClient
 
 /// The conversion of a replication slot from another plug-in, such as Debezium's default `decoderbufs`, to `pgoutput`.
-/// The slot keeps its name and its position (decision 0187). All methods block.
+/// The slot keeps its name and its position (docs/design/capture.md). All methods block.
 package final class SlotConversion {
     package enum Progress: Equatable {
         /// The slot still has changes from before the publication existed, which pgoutput cannot decode.

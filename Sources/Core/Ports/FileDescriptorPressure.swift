@@ -1,5 +1,5 @@
-/// The level of file descriptor pressure in the process, which determines how much load the node sheds (decision 0064).
-/// The restrictions of lower levels also apply at higher levels.
+/// The level of file descriptor pressure in the process, which determines how much load the node sheds
+/// (docs/design/requests.md). The restrictions of lower levels also apply at higher levels.
 public enum FileDescriptorPressure: Comparable, Sendable {
     case ample
     /// At least 81 % of the file descriptors are in use: logs release the descriptors that they do not need.

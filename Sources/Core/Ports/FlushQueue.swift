@@ -1,6 +1,6 @@
 public import Model
 
-/// The scheduler of a flusher, which tracks queued and running sync requests (decision 0063).
+/// The scheduler of a flusher, which tracks queued and running sync requests (docs/design/storage.md).
 ///
 /// All queued requests start together as one batch. A batch starts immediately if it fits next to the
 /// running ones, and otherwise when enough of them have finished. A request on an idle disk thus waits for a single

@@ -2,7 +2,7 @@ internal import Bytes
 public import Wire
 
 /// The tagged field of a broker's entry in a DescribeCluster response that reports a second running process with that
-/// broker's ID (decision 0139). The field holds the address that the second process advertises.
+/// broker's ID (docs/design/replication.md). The field holds the address that the second process advertises.
 public enum DuplicateBrokerField {
     private static let tag: UInt32 = 0x4d0f
 

@@ -2,7 +2,7 @@ public import Bytes
 public import Wire
 
 /// The tagged field that carries a group's rebalance history in DescribeGroups and ConsumerGroupDescribe responses
-/// (decision 0017).
+/// (docs/design/coordinators.md).
 extension GroupHistory {
     /// The tag number of the rebalance history field, chosen far above the tags that Kafka assigns. A client sends the
     /// field empty, and the broker returns the history in each described group.

@@ -5,7 +5,8 @@ public import Wire
 /// A group coordinator record in `__consumer_offsets`. A nil value is a tombstone.
 public enum GroupRecord: Equatable, Sendable {
     case offset(OffsetCommitKey, OffsetCommitValue?)
-    /// A committed offset of a deleted topic, which is retained until the topic is undeleted or purged (decision 0156).
+    /// A committed offset of a deleted topic, which is retained until the topic is undeleted or purged
+    /// (docs/design/replication.md).
     case retainedOffset(RetainedOffsetKey, OffsetCommitValue?)
     case classicGroup(GroupMetadataKey, GroupMetadataValue?)
     case consumerGroup(ConsumerGroupMetadataKey, ConsumerGroupMetadataValue?)

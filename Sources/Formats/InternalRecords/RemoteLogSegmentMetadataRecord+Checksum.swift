@@ -1,7 +1,8 @@
 public import Bytes
 internal import Wire
 
-/// The private tagged field in which a leader records the CRC-32C of a segment's transaction index (decision 0296).
+/// The private tagged field in which a leader records the CRC-32C of a segment's transaction index
+/// (docs/design/tiered-storage.md).
 extension RemoteLogSegmentMetadataRecord {
     private static let checksumTag: UInt32 = 0x4d4c + 24
 

@@ -2,7 +2,8 @@ public import Bytes
 public import Model
 internal import Wire
 
-/// The private tagged field in which a leader records its log start offset and its leader epoch (decision 0280).
+/// The private tagged field in which a leader records its log start offset and its leader epoch
+/// (docs/design/tiered-storage.md).
 extension RemoteLogSegmentMetadataUpdateRecord {
     private static let logStartTag: UInt32 = 0x4d4c + 22
 

@@ -2,7 +2,8 @@ public import Bytes
 public import Model
 internal import Wire
 
-/// The private tagged field with the time at which a segment's deletion mark was written (decision 0371).
+/// The private tagged field with the time at which a segment's deletion mark was written
+/// (docs/design/tiered-storage.md).
 extension RemoteLogSegmentMetadataUpdateRecord {
     private static let markTimeTag: UInt32 = 0x4d4c + 25
 

@@ -30,7 +30,7 @@ public struct BatchValidationConfig: Hashable, Sendable {
     /// exhausting memory (a decompression bomb).
     public var maxDecompressedBytes = RecordBatchView.maxDecompressedBytes
     /// The only producer ID that may write while a restore fills the topic, or nil. The batches of that producer may
-    /// leave offsets unused, as compacted batches do (decision 0367).
+    /// leave offsets unused, as compacted batches do (docs/design/backup.md).
     public var restoringProducerID: Int64?
 
     public init() {}

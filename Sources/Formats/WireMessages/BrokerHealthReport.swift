@@ -2,7 +2,7 @@ internal import Bytes
 public import Model
 public import Wire
 
-/// A broker's report of its own health, sent as a tagged field of the DescribeCluster response (decision 0151).
+/// A broker's report of its own health, sent as a tagged field of the DescribeCluster response (docs/design/health.md).
 ///
 /// A broker responds to DescribeCluster and Metadata from its local copy of the metadata, even if it has lost contact
 /// with the controllers. The report lets a tool determine how old that copy is.

@@ -6,7 +6,8 @@ extension CreateTopicsRequest.CreatableTopic {
     private static let attachmentTag: UInt32 = 0x4d4c + 26
 
     /// The private tagged field with the ID and the first leader epoch of a topic that continues its segments in a
-    /// bucket (decision 0372). The value is nil if the field is missing or too short. Apache Kafka ignores the field.
+    /// bucket (docs/design/tiered-storage.md). The value is nil if the field is missing or too short. Apache Kafka
+    /// ignores the field.
     public var attachment: (id: TopicID, leaderEpoch: LeaderEpoch)? {
         get {
             guard

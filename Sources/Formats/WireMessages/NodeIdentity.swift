@@ -2,8 +2,8 @@ internal import Bytes
 public import Model
 public import Wire
 
-/// The node id and cluster of the server on a connection, sent as a tagged field of the ApiVersions response (decision
-/// 0082).
+/// The node id and cluster of the server on a connection, sent as a tagged field of the ApiVersions response
+/// (docs/design/requests.md).
 ///
 /// A node or client compares the identity with the one it expects, because stale DNS entries can lead a connection to
 /// the wrong node. ApiVersions precedes authentication, so the field holds a hash of the cluster id and not the id.

@@ -1,7 +1,7 @@
 internal import Bytes
 
-/// A pool that reuses the buffers of large response bodies (decision 0295). The allocator maps each buffer of 4 MiB or
-/// more from the kernel.
+/// A pool that reuses the buffers of large response bodies (docs/design/tiered-storage.md). The allocator maps each
+/// buffer of 4 MiB or more from the kernel.
 struct ResponseBufferPool {
     static let shared = ResponseBufferPool()
 

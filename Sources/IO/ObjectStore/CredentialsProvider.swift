@@ -3,7 +3,8 @@ internal import Model
 /// The cache of a client's AWS credentials, which replaces temporary credentials before they expire.
 ///
 /// When a refresh is due, the next request performs the refresh. If the refresh fails, the client uses the cached
-/// credentials until they expire, so a short outage of STS or of the metadata service fails no request (decision 0216).
+/// credentials until they expire, so a short outage of STS or of the metadata service fails no request
+/// (docs/design/connect.md).
 struct CredentialsProvider {
     private struct CacheEntry {
         let credentials: AWSCredentials

@@ -16,7 +16,8 @@ public struct ObjectStoreLimits: Hashable, Sendable {
     public var maintenanceThreads = 4
     /// The maximum number of requests of one kind that wait for a thread. Further requests fail with `tooManyRequests`.
     public var queuedRequests = 1_000
-    /// Whether the threads have a lower scheduling priority than the rest of the process (decision 0282).
+    /// Whether the threads have a lower scheduling priority than the rest of the process
+    /// (docs/design/tiered-storage.md).
     public var hasLowPriority = false
 
     public init() {}
@@ -44,7 +45,8 @@ extension ObjectListing {
 
 /// The implementation of `ObjectStorage` for S3 and for directories. It runs blocking requests on bounded thread pools.
 ///
-/// Reads, uploads and other requests use separate pools, so a read never waits for a long upload (decision 0252).
+/// Reads, uploads and other requests use separate pools, so a read never waits for a long upload
+/// (docs/design/tiered-storage.md).
 public final class ThreadedObjectStore: ObjectStorage {
     /// The requests whose completions have not run.
     private struct PendingRequests {

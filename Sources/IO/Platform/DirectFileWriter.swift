@@ -2,7 +2,8 @@ public import Bytes
 public import Ports
 
 /// A sequential writer of a new file that will not be read soon. It bypasses the page cache with `O_DIRECT`, because
-/// allocating and writing back the cache's pages costs several times as much CPU time as one copy (decision 0287).
+/// allocating and writing back the cache's pages costs several times as much CPU time as one copy
+/// (docs/design/backup.md).
 ///
 /// The writer uses the page cache for the file's last partial block, and if the file system rejects direct I/O. The
 /// caller must sync the file, because direct I/O flushes neither the file's metadata nor the disk's cache.

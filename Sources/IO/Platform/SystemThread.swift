@@ -49,8 +49,9 @@ public final class SystemThread: Sendable {
         while unsafe nanosleep(&wanted, &remaining) != 0, errno == EINTR { wanted = remaining }
     }
 
-    /// Lowers the scheduling priority of the calling thread permanently (decision 0282). The thread no longer preempts
-    /// other threads when it wakes up, but still gets about a tenth of a core that it shares with a busy thread.
+    /// Lowers the scheduling priority of the calling thread permanently (docs/design/tiered-storage.md). The thread no
+    /// longer preempts other threads when it wakes up, but still gets about a tenth of a core that it shares with a
+    /// busy thread.
     static func lowerPriority() { martlet_lower_thread_priority(lowPriorityNiceSteps) }
 
     /// The ID of the calling thread, unique among running threads.

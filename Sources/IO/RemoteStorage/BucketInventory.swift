@@ -17,7 +17,7 @@ public struct ListedSegment: Hashable, Sendable {
     public var hasManifest: Bool { sizes[.manifest] != nil }
 }
 
-/// The listing of a bucket, grouped by segment (decision 0372).
+/// The listing of a bucket, grouped by segment (docs/design/tiered-storage.md).
 public struct BucketInventory: Sendable {
     /// The segments in the order of the listing, which sorts the segments of a partition by start offset.
     public private(set) var segments: [ListedSegment] = []

@@ -15,7 +15,7 @@ public struct LocatedSegment: Sendable {
 }
 
 /// Two segments that have different records at the same offset and leader epoch, because two clusters have continued
-/// the same log (decision 0483).
+/// the same log (docs/design/tiered-storage.md).
 public struct SegmentConflict: Sendable, CustomStringConvertible {
     /// The IDs of the segments that must not be indexed. If neither segment is indexed yet, nothing shows which segment
     /// belongs to the log, and the list has both IDs.
@@ -25,7 +25,7 @@ public struct SegmentConflict: Sendable, CustomStringConvertible {
     public let description: String
 }
 
-/// The methods that compare the records of overlapping segments (decision 0483).
+/// The methods that compare the records of overlapping segments (docs/design/tiered-storage.md).
 ///
 /// Two logs that have diverged do not have the same batches again, so these methods compare only the batch at the last
 /// offset that two segments share.

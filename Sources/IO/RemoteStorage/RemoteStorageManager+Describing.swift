@@ -11,7 +11,7 @@ public struct DescribedSegment: Sendable {
     public let damage: RemoteStorageError?
 }
 
-/// The methods that confirm the end offset in a manifest, which has no checksum (decision 0466).
+/// The methods that confirm the end offset in a manifest, which has no checksum (docs/design/tiered-storage.md).
 extension RemoteStorageManager {
     /// A batch whose header has been read. The CRC of the batch has not been verified.
     struct FoundBatch: Sendable {

@@ -2,7 +2,7 @@ internal import Bytes
 public import Ports
 internal import Synchronization
 
-/// The methods that verify that the store has received the bytes of an upload (decision 0371).
+/// The methods that verify that the store has received the bytes of an upload (docs/design/tiered-storage.md).
 extension RemoteStorageManager {
     /// The size and the CRC-32C of the bytes of an object.
     private struct Digest: Equatable, Sendable {

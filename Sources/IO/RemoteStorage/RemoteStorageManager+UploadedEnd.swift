@@ -3,7 +3,7 @@ public import Model
 internal import Ports
 
 /// The methods that find the end offset of a partition's remote segments by listing the bucket, without the remote log
-/// metadata (decision 0281).
+/// metadata (docs/design/tiered-storage.md).
 extension RemoteStorageManager {
     /// The listed segments that may have the highest end offset. An object key contains only the start offset, so the
     /// end offset of each candidate must be read from its manifest.

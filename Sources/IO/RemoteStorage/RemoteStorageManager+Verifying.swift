@@ -5,8 +5,8 @@ internal import Ports
 internal import Records
 public import RemoteLogMetadata
 
-/// The methods that download a segment and compare it with its metadata (decision 0464). Each method fails with an
-/// error whose `isDamage` is true if an object is missing or corrupt.
+/// The methods that download a segment and compare it with its metadata (docs/design/tiered-storage.md). Each method
+/// fails with an error whose `isDamage` is true if an object is missing or corrupt.
 extension RemoteStorageManager {
     private typealias Indexes = [RemoteIndexKind: SharedBytes]
 
@@ -32,7 +32,7 @@ extension RemoteStorageManager {
     }
 
     /// Verifies the manifest, the indexes and every batch of a segment, and compares the batches with `localCopy`
-    /// (decision 0482).
+    /// (docs/design/tiered-storage.md).
     ///
     /// - Parameter completion: Receives the first offset at which the segment is intact but has other records than
     ///   `localCopy`, or nil if there is no such offset.

@@ -207,7 +207,8 @@ public final class RemoteStorageManager: Sendable {
 
     // MARK: Deleting
 
-    /// Writes the mark which shows that a segment is deleted, although its objects still exist (decision 0371).
+    /// Writes the mark which shows that a segment is deleted, although its objects still exist
+    /// (docs/design/tiered-storage.md).
     ///
     /// This method fails if `delete` could not derive the segment's keys, because the mark would then stay forever.
     public func markAsDeleted(_ segment: RemoteSegment, completion: @escaping Completion<Void>) {

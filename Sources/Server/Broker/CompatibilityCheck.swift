@@ -5,7 +5,7 @@ internal import Model
 public import Ports
 public import ServerCore
 
-/// The check that this build can serve a node's directories and its cluster (decision 0089). It runs before
+/// The check that this build can serve a node's directories and its cluster (docs/design/storage.md). It runs before
 /// `BrokerServer.start` and writes nothing, not even a lock file, so the previous software can still use the
 /// directories after a rejection.
 ///

@@ -10,7 +10,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// The handler of `GET /metrics` on one listener. It decides whether a client receives the series that contain names of
-/// topics, groups, users and clients (decision 0162).
+/// topics, groups, users and clients (docs/design/security.md).
 struct MetricsEndpoint: Sendable {
     /// The two metric collectors and the catch-up check of a node, which its listeners share.
     struct Collectors: Sendable {

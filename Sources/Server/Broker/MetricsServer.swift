@@ -14,7 +14,7 @@ extension HTTPResponse {
 /// `NodeEnvironment.httpLoop`.
 ///
 /// The listener reads no request itself. It offers each connection to the web console, and passes the other connections
-/// to an HTTP server in this process, so neither can delay the other (decision 0159).
+/// to an HTTP server in this process, so neither can delay the other (docs/design/tools-and-console.md).
 final class MetricsServer: Sendable {
     /// The maximum number of connections that have not yet sent the start of a request.
     private static let unreadConnectionsMax = 128

@@ -3,7 +3,8 @@ internal import Metadata
 internal import Model
 internal import Telemetry
 
-/// Derives the web console's timeline from the committed batches of the metadata log (decision 0123).
+/// Derives the web console's timeline from the committed batches of the metadata log
+/// (docs/design/tools-and-console.md).
 struct ClusterChangeRecorder {
     private(set) var log = ClusterChangeLog()
 

@@ -7,7 +7,7 @@ internal import Wire
 internal import WireMessages
 
 /// The source of two observations that a tool makes from outside, and that a broker must make itself so that its
-/// metrics agree with the tool (decision 0360). Confined to the metadata loop.
+/// metrics agree with the tool (docs/design/health.md). Confined to the metadata loop.
 ///
 /// - A broker without contact to a controller asks other brokers whether they have contact. The responses distinguish
 ///   an isolated broker from a lost quorum.

@@ -7,7 +7,7 @@ internal import ServerCore
 
 extension ControlPlane {
     /// Withdraws a combined node from the quorum once its broker is known to duplicate the ID of a running node
-    /// (decision 0139). Two processes that act as the same voter would break Raft's majorities.
+    /// (docs/design/replication.md). Two processes that act as the same voter would break Raft's majorities.
     ///
     /// The node then no longer learns of new quorum leaders. It sends its registration attempts to other controllers
     /// until it reaches the active controller, so that the conflict stays visible.

@@ -43,7 +43,8 @@ final class ControllerRegistrationManager {
             node.configuration.isBroker ? nil : node.metrics.gauge(MetricCatalog.brokerIDConflict)
     }
 
-    /// Detects another controller with this node's ID (decision 0139). Call this after each metadata change.
+    /// Detects another controller with this node's ID (docs/design/replication.md). Call this after each metadata
+    /// change.
     ///
     /// Each of the two processes registers again after the other has replaced its registration. One replacement may be
     /// a delayed request of the previous process, so only a repeated replacement is a conflict.

@@ -8,8 +8,8 @@ internal import ServerCore
 internal import Telemetry
 internal import WireMessages
 
-/// The component that drives a broker's part in the retention and undeletion of topics (decisions 0154 and 0155).
-/// Confined to the metadata loop.
+/// The component that drives a broker's part in the retention and undeletion of topics (docs/design/replication.md and
+/// decision 0154). Confined to the metadata loop.
 ///
 /// It works in passes. A pass lets the shards advance their restores, lets the log directories release logs, and
 /// reports this broker's copies to the controller until the metadata contains that report. No pass runs while the

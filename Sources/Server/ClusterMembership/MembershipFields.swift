@@ -3,8 +3,9 @@ package import Controller
 package import Model
 package import Wire
 
-/// The tagged fields that Martlet adds to BrokerRegistration and BrokerHeartbeat (decisions 0138 and 0139). Apache
-/// Kafka ignores them. A malformed field is treated as absent, which is safe for each of these fields.
+/// The tagged fields that Martlet adds to BrokerRegistration and BrokerHeartbeat (docs/design/replication.md and
+/// decision 0138). Apache Kafka ignores them. A malformed field is treated as absent, which is safe for each of these
+/// fields.
 package enum MembershipFields {
     private enum Tag: UInt32 {
         case process = 0x4d0a

@@ -11,8 +11,8 @@ internal import Telemetry
 internal import WireMessages
 
 /// The driver of `PeerProbeSchedule`. One instance checks that this broker can connect to the inter-broker listeners of
-/// other brokers (decision 0150). Another instance checks that this voter can connect to the controller listeners of
-/// the other voters (decision 0458). Confined to the metadata loop.
+/// other brokers (docs/design/replication.md). Another instance checks that this voter can connect to the controller
+/// listeners of the other voters (docs/design/health.md). Confined to the metadata loop.
 ///
 /// Each probe opens a new connection, authenticates like any other connection to that listener, and sends ApiVersions.
 /// A probe therefore also fails if a firewall blocks only new connections.

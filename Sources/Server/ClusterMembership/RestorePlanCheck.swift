@@ -3,7 +3,8 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The check that a restored node has the same restore point and replica placement as its cluster (decision 0368).
+/// The check that a restored node has the same restore point and replica placement as its cluster
+/// (docs/design/backup.md).
 ///
 /// A restore with a chosen cluster ID stores its plan as a cluster config in the node's bootstrap records. The first
 /// controller writes its own bootstrap records to the metadata log, so that controller's plan is the cluster's plan.

@@ -1,4 +1,4 @@
-/// The state machine that decides when a broker with stalled storage requests its own fencing (decision 0078).
+/// The state machine that decides when a broker with stalled storage requests its own fencing (docs/design/storage.md).
 ///
 /// Fencing helps only if another broker can take over and the controller can commit the change. If the quorum's disks
 /// are stalled too, the fencing would take effect after the stall, and prolong the outage. The broker therefore first

@@ -93,7 +93,7 @@ final class TransactionMarkerSender {
     }
 
     /// Reports a commit marker whose topic is deleted to the controller, so that an undeletion can write the marker
-    /// (decision 0156). Returns false while the marker must wait for that record.
+    /// (docs/design/replication.md). Returns false while the marker must wait for that record.
     private func recordCommitInDeletedTopic(_ marker: Marker) -> Bool {
         let order = marker.transaction.order
         guard order.isCommit, marker.attempts < Self.unrecordedCommitAttemptsMax,

@@ -10,9 +10,10 @@ package import WireMessages
 /// Sends one shard's Metadata responses, and keeps clients away from failed leaders while doing so.
 ///
 /// - A response that would list a leader in `DisconnectedLeaders` is held until the controller has replaced that
-///   leader. A client that receives the dead leader waits for its own timer before it retries (decision 0065).
+///   leader. A client that receives the dead leader waits for its own timer before it retries
+///   (docs/design/replication.md).
 /// - An isolated leader closes a connection that requests metadata repeatedly. Clients keep using a broker for as long
-///   as it responds, and this broker does not know its successor (decision 0066).
+///   as it responds, and this broker does not know its successor.
 package final class MetadataResponder {
     /// The maximum number of Metadata responses that one shard delays for a leader election. Further requests get their
     /// response immediately.

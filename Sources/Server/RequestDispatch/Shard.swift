@@ -13,7 +13,7 @@ package import ServerCore
 /// The components of one event loop. The shard creates and connects them, and request handlers reach them through it.
 ///
 /// A partition's key assigns it to one shard for the life of the process, so partition state needs no locks. There are
-/// no weak references to a shard (decision 0062).
+/// no weak references to a shard (docs/design/requests.md).
 package final class Shard {
     package let context: ShardContext
     package let replicaManager: ReplicaManager

@@ -14,7 +14,7 @@ internal import Telemetry
 /// A producer's connection closes in place of the response to its next Produce request, which the broker does not
 /// process. The retry can therefore not create a duplicate. The failed request also makes librdkafka repeat its
 /// Metadata request until a broker responds; after an idle disconnect it sends only one, possibly to the frozen
-/// broker. See `docs/decisions/0065-surviving-brokers-speed-up-metadata-refresh.md`.
+/// broker. See `docs/design/replication.md`.
 package final class ClientMetadataRefresher {
     /// How long the shard waits for a Produce request before it closes the connection anyway.
     static let idleTimeout = Duration.seconds(1)

@@ -2,7 +2,8 @@ internal import Bytes
 package import Model
 package import Wire
 
-/// The random ID of a forwarded request, which is the same in all attempts to forward that request (decision 0164).
+/// The random ID of a forwarded request, which is the same in all attempts to forward that request
+/// (docs/design/security.md).
 ///
 /// The broker sends the ID in a tagged field of the Envelope. Kafka's controllers ignore the field (KIP-482).
 package struct ForwardingID: Hashable, Sendable {

@@ -9,11 +9,11 @@ internal import Wire
 /// another node.
 ///
 /// A connection flood must not keep a follower out, and the source address does not identify a broker. Therefore
-/// a connection over the limit stays open until its requests show what it is (decision 0083):
+/// a connection over the limit stays open until its requests show what it is (docs/design/requests.md):
 ///
 ///     silent ──ApiVersions with a broker's client id──► announced ──inter-broker request──► admitted
 ///
-/// Any other request, a timeout or an eviction rejects the connection. So does a full `PeerReserve` (decision 0153).
+/// Any other request, a timeout or an eviction rejects the connection. So does a full `PeerReserve`.
 final class ProvisionalConnections {
     /// The upper bound on the number of provisional connections per event loop.
     static let capacityMax = 128

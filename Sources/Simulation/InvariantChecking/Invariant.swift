@@ -114,7 +114,7 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// No broker uploads to a bucket that belongs to another cluster.
     case foreignBucketsAreUntouched
     /// An unclean election loses no uploaded record, unless the metadata topic is unavailable and the new leader's log
-    /// looks intact (decision 0267).
+    /// looks intact (docs/design/tiered-storage.md).
     case uncleanElectionKeepsUploads
     /// A replica whose remote segments are missing from the metadata topic neither uploads nor deletes segments.
     case lostMetadataStopsTiering
@@ -158,7 +158,7 @@ public enum Invariant: String, CaseIterable, Sendable {
     /// After DeleteRecords has succeeded, no leader and no replica in the ISR or the ELR has the deleted records.
     case deletedRecordsStayDeleted
     /// After a quorum recovery, a broker keeps or sets aside all its committed records until an operator confirms the
-    /// recovery (decision 0301).
+    /// recovery (docs/design/quorum.md).
     case deletionsWaitForConfirmation
     /// Every restore point of a backup can be restored, and passes the checks of `RestoreChecker`.
     case backupsAreRestorable

@@ -16,7 +16,7 @@ extension PartitionInvariants {
     }
 
     /// Checks that compaction stays below the recovery point, because recovery treats offset gaps as corruption
-    /// (decision 0020). A log that was just moved has no checkpoint entry and is covered by a marker instead.
+    /// (docs/design/storage.md). A log that was just moved has no checkpoint entry and is covered by a marker instead.
     private func checkCompaction(
         _ status: LocalReplicaStatus, _ incarnation: InvariantChecker.Incarnation,
         _ track: PartitionCheckState

@@ -22,7 +22,7 @@ struct BrokerHeartbeatManager: Sendable {
         /// The time at which the controller fences the broker unless another heartbeat arrives.
         var deadline: Instant
         /// The original deadline that the broker has missed, or nil unless the controller is postponing the broker's
-        /// fencing (decision 0357).
+        /// fencing (docs/design/replication.md).
         var missedDeadline: Instant?
         /// The highest metadata offset that the broker has reported as replayed.
         var metadataOffset: Offset = .none

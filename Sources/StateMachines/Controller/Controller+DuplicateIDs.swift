@@ -6,7 +6,7 @@ public import Model
 ///
 /// A rejected process is either a restart of the registered broker or a duplicate. To distinguish them, the controller
 /// sends the rejected process's ID to the registered broker in a heartbeat response. If a later heartbeat echoes that
-/// ID, both processes were running at the same time (decision 0139).
+/// ID, both processes were running at the same time (docs/design/replication.md).
 struct RejectedProcessTracker: Sendable {
     /// How long a process is tracked after its last registration attempt.
     static let retention = Duration.seconds(5)

@@ -18,7 +18,7 @@ public struct BrokerHeartbeat: Sendable {
     public var logEnds: [ReplicaLogEnd] = []
     /// The IDs of the rejected processes that the previous heartbeat response listed for this broker.
     public var echoedProcessIDs: [UUID] = []
-    /// The results of the broker's attempts to connect to other brokers (decision 0150).
+    /// The results of the broker's attempts to connect to other brokers (docs/design/replication.md).
     public var peers: [BrokerID: PeerReachability] = [:]
     /// True if the response must follow the commit of a new record, as evidence that the quorum can write.
     public var requestsCommit = false
@@ -48,7 +48,7 @@ public struct BrokerHeartbeatReply: Hashable, Sendable {
     public var logEndRequests: [LogEndRequest] = []
     /// The duplicates of all brokers, and the processes that recently tried to register with this broker's ID.
     public var rejectedProcesses: [RejectedProcess] = []
-    /// True if the other brokers cannot connect to this broker (decision 0150).
+    /// True if the other brokers cannot connect to this broker (docs/design/replication.md).
     public var isUnreachable = false
 }
 

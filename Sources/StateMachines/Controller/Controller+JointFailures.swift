@@ -1,7 +1,7 @@
 internal import Metadata
 internal import Model
 
-/// The handling of brokers that fail at the same time, as in a power loss (decision 0357).
+/// The handling of brokers that fail at the same time, as in a power loss (docs/design/replication.md).
 ///
 /// If the controller removed such brokers from an ISR one after the other, it would have to assume that the last broker
 /// has committed records alone. The partition would then stay offline until that particular broker returns. The

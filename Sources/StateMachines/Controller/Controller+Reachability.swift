@@ -2,7 +2,8 @@ internal import InternalRecords
 internal import Metadata
 internal import Model
 
-/// The handling of brokers that send heartbeats but that the other brokers cannot connect to (decision 0150).
+/// The handling of brokers that send heartbeats but that the other brokers cannot connect to
+/// (docs/design/replication.md).
 ///
 /// Such a broker is not fenced, because it can still fetch as a follower. It only loses its leaderships, and
 /// `PartitionChangeBuilder` does not elect it while another in-sync replica can lead.

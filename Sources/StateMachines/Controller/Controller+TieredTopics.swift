@@ -4,7 +4,7 @@ internal import Metadata
 internal import Model
 
 /// The controller's part in deleting tiered topics, and in *attaching* a topic, which creates the topic from segments
-/// that are already in a bucket (decision 0372).
+/// that are already in a bucket (docs/design/tiered-storage.md).
 extension Controller {
     /// The highest initial leader epoch of an attached topic. The limit leaves enough epochs for later elections.
     private static let attachedEpochMax = LeaderEpoch(Int32.max / 2)
@@ -16,7 +16,7 @@ extension Controller {
     ]
 
     /// Records which of the deleted topics may have remote segments, so that a broker can delete the segments even if
-    /// it has not seen the deletion (decision 0371).
+    /// it has not seen the deletion (docs/design/tiered-storage.md).
     func recordDeletedTieredTopics(among deleted: [TopicID], in draft: inout MetadataDraft) {
         let tiered = deleted.filter { id in
             guard let name = image.topic(id)?.name else { return false }

@@ -18,9 +18,9 @@ public struct TopicUndeletion: Sendable {
     }
 }
 
-/// The undeletion of topics, which has two phases (decision 0155). First the controller reserves the name, and the
-/// brokers put their copies in place and report them. Then the controller creates the topic with the complete copies as
-/// its ISR. The topic therefore never exists with a leader whose log is missing.
+/// The undeletion of topics, which has two phases (docs/design/replication.md). First the controller reserves the name,
+/// and the brokers put their copies in place and report them. Then the controller creates the topic with the complete
+/// copies as its ISR. The topic therefore never exists with a leader whose log is missing.
 extension Controller {
     /// How long the controller waits for the report of an active broker before it decides without that broker.
     static let undeletionTimeout = Duration.minutes(5)

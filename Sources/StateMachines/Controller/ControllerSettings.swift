@@ -15,7 +15,7 @@ public struct ControllerSettings: Sendable {
     /// 2 s.
     public var kafkaSessionTimeout: Duration = .seconds(9)
     /// The time for which a broker without heartbeats keeps its ID against a process at another address, provided that
-    /// its heartbeat connection is still open (decision 0139).
+    /// its heartbeat connection is still open (docs/design/replication.md).
     public var silentBrokerIDRetention: Duration = .seconds(30)
     /// The time that a broker has to send a heartbeat on a new connection after losing one (decision 0004).
     public var connectionGrace = connectionGrace

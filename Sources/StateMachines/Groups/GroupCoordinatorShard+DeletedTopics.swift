@@ -2,7 +2,7 @@ internal import InternalRecords
 public import Metadata
 public import Model
 
-/// The committed offsets of deleted topics, which come back when the topic is undeleted (decision 0156).
+/// The committed offsets of deleted topics, which come back when the topic is undeleted (docs/design/replication.md).
 ///
 /// Both steps compare the offsets with the metadata image instead of reacting to one change. A coordinator that was
 /// not running when a topic was deleted or undeleted therefore reaches the same state after it has loaded.

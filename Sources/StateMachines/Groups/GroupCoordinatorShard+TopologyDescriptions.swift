@@ -3,7 +3,7 @@ internal import InternalRecords
 internal import Metadata
 public import Model
 
-/// The built-in store for the topology descriptions of streams groups (KIP-1331, decision 0242).
+/// The built-in store for the topology descriptions of streams groups (KIP-1331, docs/design/coordinators.md).
 extension GroupCoordinatorShard {
     /// Handles a StreamsGroupTopologyDescriptionUpdate request. The response is sent once the description is committed.
     public mutating func updateTopologyDescription(

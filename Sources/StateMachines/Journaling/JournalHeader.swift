@@ -22,7 +22,7 @@ public struct JournalHeader: Hashable, Sendable {
     /// The position of the first live group. All earlier groups are released.
     public var firstLive = 0
     /// The number of bytes at the start of the ring that were filled with valid sectors and then synced. In these
-    /// bytes, a zeroed or missing sector is damage (decision 0454).
+    /// bytes, a zeroed or missing sector is damage (docs/design/storage.md).
     public var initializedBytes = 0
     /// False for the journal of an earlier Martlet version, which stored its groups without `JournalSector`s. Such a
     /// journal is replayed, but never written.

@@ -5,7 +5,7 @@ internal import Bytes
 ///
 /// A disk writes a sector atomically, so a power loss leaves each sector with either its old or its new contents. Both
 /// contents are valid sectors. An invalid sector therefore proves that the disk has damaged the journal, even if no
-/// later group exists (decisions 0400 and 0454).
+/// later group exists (docs/design/storage.md).
 enum JournalSector {
     /// The size of a sector in bytes.
     static let size = 512

@@ -23,7 +23,7 @@ public struct JournalState: Sendable {
     static let roundRetryBackoff = Duration.seconds(1)
     /// A sync that takes this long indicates that the disk limits its writes per second.
     static let slowSync = Duration.milliseconds(10)
-    /// The shortest interval between two syncs during the `spacingDuration` after a slow sync (decision 0345).
+    /// The shortest interval between two syncs during the `spacingDuration` after a slow sync (docs/design/storage.md).
     static let syncSpacing = Duration.milliseconds(2)
     static let spacingDuration = Duration.seconds(5)
 

@@ -1,6 +1,6 @@
 internal import Model
 
-/// The cluster-wide configs that list the IDs of all deleted tiered topics (decision 0467).
+/// The cluster-wide configs that list the IDs of all deleted tiered topics (docs/design/tiered-storage.md).
 ///
 /// The config `configName` has the newest IDs. When that config is full, its value moves to a config whose name has a
 /// numeric suffix, because the length of a config value is limited.

@@ -1,7 +1,7 @@
 public import Model
 
 /// The set of nodes that must not delete records, because the metadata comes from a quorum recovery and may be outdated
-/// (decision 0301).
+/// (docs/design/quorum.md).
 ///
 /// `storage recover-quorum` starts the hold, and `metadata-quorum confirm-recovery` ends it for the brokers that are
 /// running. The hold is a cluster-wide broker config, so it arrives in the same snapshot as the metadata that may be

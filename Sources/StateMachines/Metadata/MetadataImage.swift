@@ -107,7 +107,7 @@ public struct MetadataPosition: Hashable, Sendable {
     }
 
     /// The private tagged field of DescribeCluster in which a broker returns the term of its position, as an int32. The
-    /// broker's health report has the offset (decision 0301).
+    /// broker's health report has the offset (docs/design/quorum.md).
     public static let termTag: UInt32 = 0x4d77
 
     /// The position before the first record of the metadata log.

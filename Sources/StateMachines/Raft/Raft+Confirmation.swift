@@ -34,7 +34,7 @@ extension Raft {
 
     /// Restarts a follower's fetch timeout after it has accepted BeginQuorumEpoch, because the leader may now grant
     /// leases. A follower that has lost its connection keeps its short timeout. If that follower is elected, it waits
-    /// for these leases (decision 0014).
+    /// for these leases (docs/design/replication.md).
     mutating func postponeElection(now: Instant) {
         guard case .follower(let state) = role, !state.suspectsLeaderFailure else { return }
         let deadline = now + fetchTimeout

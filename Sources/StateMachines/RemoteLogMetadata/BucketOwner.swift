@@ -1,7 +1,7 @@
 public import Model
 
 /// The contents of the owner object, which names the only cluster that may upload and delete objects with a key prefix
-/// (decision 0370).
+/// (docs/design/tiered-storage.md).
 ///
 /// The first line is the cluster ID. Each further line has the form `name=value`.
 public struct BucketOwner: Hashable, Sendable {
@@ -14,8 +14,8 @@ public struct BucketOwner: Hashable, Sendable {
         case outdatedMetadata
     }
 
-    /// The properties of a broker process that differ in a process that runs on a copy of the broker's disks (decision
-    /// 0411).
+    /// The properties of a broker process that differ in a process that runs on a copy of the broker's disks
+    /// (docs/design/tiered-storage.md).
     public struct BrokerIdentity: Hashable, Sendable {
         /// The incarnation ID with which the process has registered.
         public let incarnation: String

@@ -1,6 +1,6 @@
 public import Model
 
-/// The progress of a broker's claim to the prefix of a bucket (decision 0411).
+/// The progress of a broker's claim to the prefix of a bucket (docs/design/tiered-storage.md).
 ///
 /// A cluster that has the owner's token but no confirmed broker is either the owner after a reboot or a move, or a copy
 /// of the owner. The cluster writes a claim to the owner object. A running owner removes the claim within one task

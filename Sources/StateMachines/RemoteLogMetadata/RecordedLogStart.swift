@@ -1,7 +1,7 @@
 public import Model
 
 /// A log start offset that a leader has written to `RemoteLogMetadataTopic`. The recorded offset prevents deleted
-/// records from becoming readable again if all replicas lose their local logs (decision 0280).
+/// records from becoming readable again if all replicas lose their local logs (docs/design/tiered-storage.md).
 public struct RecordedLogStart: Hashable, Comparable, Sendable {
     public let offset: Offset
     /// The epoch of the leader that wrote the offset.

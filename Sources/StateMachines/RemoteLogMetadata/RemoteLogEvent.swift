@@ -22,8 +22,8 @@ public struct RemoteLogEvent: Sendable {
     public enum Change: Sendable {
         case added(RemoteSegmentMetadata)
         case updated(id: UUID, state: RemoteSegmentState, customMetadata: SharedBytes?)
-        /// The start of a deleted segment's grace period (decision 0371). Apache Kafka reads this change as a repeated
-        /// start of the deletion.
+        /// The start of a deleted segment's grace period (docs/design/tiered-storage.md). Apache Kafka reads this
+        /// change as a repeated start of the deletion.
         case marked(id: UUID, time: Timestamp, customMetadata: SharedBytes?)
 
         /// A placeholder for an event that only records the log start offset. The placeholder refers to no existing
@@ -31,7 +31,8 @@ public struct RemoteLogEvent: Sendable {
         public static let none = updated(id: .zero, state: .deleteFinished, customMetadata: nil)
 
         /// The announcement that the leader may delete all existing segments of the partition, because tiered storage
-        /// is disabled (decision 0298). The announcement refers to no existing segment, so Apache Kafka ignores it.
+        /// is disabled (docs/design/tiered-storage.md). The announcement refers to no existing segment, so Apache Kafka
+        /// ignores it.
         public static let withdrawal = updated(
             id: withdrawalID, state: .deleteFinished, customMetadata: nil)
         static let withdrawalID = UUID(high: .max, low: .max)

@@ -58,8 +58,8 @@ public struct RemoteSegmentList: Sendable {
     /// True if another cluster is known to have uploaded segments of this partition.
     public var hasForeignSegments: Bool { conditions.values.contains(.foreign) }
 
-    /// Returns true if a replica has found that an object of `segment` is missing or corrupt (decision 0464), or that
-    /// the segment has other records than the leader's log (decision 0482).
+    /// Returns true if a replica has found that an object of `segment` is missing or corrupt
+    /// (docs/design/tiered-storage.md), or that the segment has other records than the leader's log.
     public func isDamaged(_ segment: RemoteSegmentMetadata) -> Bool {
         conditions[segment.id] != nil
     }
@@ -78,7 +78,7 @@ public struct RemoteSegmentList: Sendable {
     /// Returns true if the segment is deleted, and the bucket has its deletion mark.
     public func isMarked(_ segment: RemoteSegmentMetadata) -> Bool { markTimes[segment.id] != nil }
 
-    /// Returns true if the segment is deleted, but its objects must stay in the bucket (decision 0371).
+    /// Returns true if the segment is deleted, but its objects must stay in the bucket (docs/design/tiered-storage.md).
     public func isInGracePeriod(
         _ segment: RemoteSegmentMetadata, of delay: Duration, at now: Timestamp
     )
@@ -88,7 +88,7 @@ public struct RemoteSegmentList: Sendable {
     }
 
     /// Returns true if a leader has announced that it may delete `segment` because tiered storage was disabled. A
-    /// withdrawn segment stays readable (decision 0298).
+    /// withdrawn segment stays readable (docs/design/tiered-storage.md).
     public func isWithdrawn(_ segment: RemoteSegmentMetadata) -> Bool {
         withdrawnIDs.contains(segment.id)
     }

@@ -1,6 +1,7 @@
 public import Model
 
-/// The restore point of a tiered topic that continues the remote segments of its source cluster (decision 0410).
+/// The restore point of a tiered topic that continues the remote segments of its source cluster
+/// (docs/design/backup.md).
 ///
 /// The restored topic has the ID of the source topic, so both topics use the same object keys. The boundary identifies
 /// the segments that the source cluster has uploaded with records after the restore point. The restored cluster never

@@ -2,7 +2,7 @@ internal import Bytes
 public import Model
 
 /// A finding about a segment in the bucket, which is recorded in `RemoteLogMetadataTopic` so that it survives restarts
-/// and elections (decisions 0464 and 0466). The raw values are the values in the records.
+/// and elections (docs/design/tiered-storage.md). The raw values are the values in the records.
 public enum SegmentCondition: Int8, Sendable {
     /// A verification has succeeded. This condition cancels an earlier finding of damage.
     case intact
@@ -11,7 +11,7 @@ public enum SegmentCondition: Int8, Sendable {
     /// Another cluster has uploaded the segment, at offsets and leader epochs that this cluster uses for other records.
     case foreign
     /// The segment is indexed and its objects are intact, but a leader has other records at the same offsets and leader
-    /// epochs (decision 0482).
+    /// epochs (docs/design/tiered-storage.md).
     case otherRecords
 
     /// The reserved segment ID of the remote log metadata events that record a segment's condition, such as a missing

@@ -1,7 +1,7 @@
 public import Model
 
 /// A leader's committed announcement that it will delete all remote segments, because tiered storage was disabled for
-/// the topic (decision 0298).
+/// the topic (docs/design/tiered-storage.md).
 public struct SegmentWithdrawal: Hashable, Sendable {
     private let commitTime: Instant
 

@@ -7,7 +7,7 @@ public import Model
 /// is therefore reported only if it has sent no Fetch request for `timeout` while this broker had no lease.
 ///
 /// A follower with a slow disk also fetches late. After each false alarm the timeout doubles, so that a slow cluster
-/// still makes progress. See `docs/decisions/0066-an-isolated-leader-redirects-its-clients.md`.
+/// still makes progress. See `docs/design/replication.md`.
 public struct LeaderIsolationDetector: Sendable {
     /// The followers that have stopped fetching. Both sets are empty while the broker has a lease.
     public struct Status: Equatable, Sendable {

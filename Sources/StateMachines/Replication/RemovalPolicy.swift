@@ -64,7 +64,7 @@ public struct RemovalPolicy: Sendable {
         case delete
         /// The records must move to the set-aside store.
         case setAside
-        /// The records must stay, because a quorum recovery is not confirmed (decision 0301).
+        /// The records must stay, because a quorum recovery is not confirmed (docs/design/quorum.md).
         case postpone
         /// The records must stay, because the evidence does not cover them.
         case refuse

@@ -1,7 +1,7 @@
 public import Model
 
 /// The state machine that finds slow disks and slow links among the replicas of the partitions that one broker leads
-/// (decision 0355).
+/// (docs/design/replication.md).
 ///
 /// In each interval, every partition with writes casts a vote on each of its replicas. The replica is an *outlier* if
 /// its latency is at least `threshold`, and at least `outlierFactor` times the median of the partition's replicas. If
@@ -16,7 +16,7 @@ public import Model
 ///
 /// A follower in another rack may have a high latency because of its distance. Unless that follower reports slow syncs,
 /// it is an outlier only if its latency is also `outlierFactor` times its own *baseline*, which is the lowest latency
-/// that it has sustained (decision 0401).
+/// that it has sustained.
 ///
 /// A disk that blocks writes also blocks the leader's event loop, so all followers seem to be as slow as the leader.
 /// The leader's own latency is therefore also compared with a *reference* latency that another broker has reported.

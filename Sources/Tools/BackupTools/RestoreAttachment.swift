@@ -14,7 +14,7 @@ internal import TieredBucket
 internal import ToolKit
 
 /// The part of a cluster restore that leaves the uploaded records of tiered topics in the bucket of the source cluster
-/// (decision 0410). The attachment only reads the bucket.
+/// (docs/design/backup.md). The attachment only reads the bucket.
 struct RestoreAttachment: Sendable {
     /// The maximum size in bytes of a config value in the metadata log.
     private static let configBytesMax = Int(Int16.max)

@@ -8,7 +8,7 @@ internal import Records
 internal import TextFormats
 internal import ToolKit
 
-/// The restore of topics and of their groups' offsets into a running cluster (decision 0367).
+/// The restore of topics and of their groups' offsets into a running cluster (docs/design/backup.md).
 ///
 /// The restore reads the backup twice. The first pass finds the aborted transactions and the damaged objects, and the
 /// second pass writes the committed records.

@@ -5,7 +5,8 @@ package import RemoteLogMetadata
 package import RemoteStorage
 package import ToolKit
 
-/// The segments that a bucket has for one topic ID, according to its listing and its manifests (decision 0372).
+/// The segments that a bucket has for one topic ID, according to its listing and its manifests
+/// (docs/design/tiered-storage.md).
 package struct StoredTopic {
     package struct Segment: Sendable {
         package let listed: ListedSegment
@@ -156,7 +157,7 @@ extension Bucket {
     }
 
     /// Returns `topic` without the segments that conflict with each other or with the indexed segments of their
-    /// partition, and lists these conflicts in the result (decision 0483).
+    /// partition, and lists these conflicts in the result (docs/design/tiered-storage.md).
     ///
     /// - Parameters:
     ///   - isCompared: Returns false for a segment that the caller does not use.

@@ -1,4 +1,4 @@
-"""A node in a cgroup with 128 MiB under hostile client loads, and the reserves for peers (decisions 0152 and 0153)."""
+"""A node in a cgroup with 128 MiB under hostile client loads, and the reserves for peers (docs/design/requests.md)."""
 
 import contextlib
 import gzip

@@ -1,4 +1,5 @@
-"""The registry, the console and Connect stop parsing and decoding when their client disconnects (decision 0174)."""
+"""The registry, the console and Connect stop parsing and decoding when their client disconnects
+(docs/design/tools-and-console.md)."""
 
 import base64
 import contextlib

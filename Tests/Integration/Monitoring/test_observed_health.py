@@ -1,4 +1,4 @@
-"""`status`, `doctor` and the console report only the health that they have observed (decision 0151)."""
+"""`status`, `doctor` and the console report only the health that they have observed (docs/design/health.md)."""
 
 import json
 import time

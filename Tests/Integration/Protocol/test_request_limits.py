@@ -1,4 +1,4 @@
-"""Small requests cost a node bounded memory, and other clients are served meanwhile (decisions 0074 and 0075)."""
+"""Small requests cost a node bounded memory, and other clients are served meanwhile (docs/design/requests.md)."""
 
 import re
 import select

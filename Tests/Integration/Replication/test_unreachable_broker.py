@@ -1,4 +1,4 @@
-"""Brokers that send heartbeats although other brokers cannot connect to them (decision 0150)."""
+"""Brokers that send heartbeats although other brokers cannot connect to them (docs/design/replication.md)."""
 
 import json
 import time

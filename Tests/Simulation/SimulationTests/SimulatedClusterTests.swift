@@ -82,7 +82,7 @@ struct SimulatedClusterTests {
     }
 
     /// The broker must not recreate a failed log directory's replicas elsewhere, because they would exist twice once
-    /// the directory recovers (decision 0023).
+    /// the directory recovers (docs/design/storage.md).
     @Test
     func `a broker restarts without a dead log directory and later recovers its replicas intact`() {
         var plan = ClusterSpec.combined(3)

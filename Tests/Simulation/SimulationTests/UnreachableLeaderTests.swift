@@ -42,7 +42,8 @@ struct UnreachableLeaderTests {
         fixture.cluster.time.advance(.seconds(15))
         #expect(fixture.state(of: fixture.topicPartition)?.leaderEpoch == epoch)
         // The blocked follower has delayed the writes for more than ten seconds, so the leader has removed it from the
-        // ISR as a slow replica. The follower may rejoin only after the hold time of 20 seconds (decision 0355).
+        // ISR as a slow replica. The follower may rejoin only after the hold time of 20 seconds
+        // (docs/design/replication.md).
         fixture.finish(inSyncWithin: .seconds(40))
     }
 }

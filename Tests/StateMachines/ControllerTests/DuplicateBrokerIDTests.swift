@@ -5,7 +5,7 @@ import Testing
 
 @testable import Controller
 
-/// Registrations of a second process with the ID of broker 1 (decision 0139).
+/// Registrations of a second process with the ID of broker 1 (docs/design/replication.md).
 @Suite struct DuplicateBrokerIDTests {
     private static let processID = UUID(high: 77, low: 77)
 

@@ -7,7 +7,7 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// The coordinator's part of the health model (decision 0440).
+/// The coordinator's part of the health model (docs/design/health.md).
 extension MirrorCoordinator {
     /// Describes the mirror without a request. The phases and the ages of the cuts come from the present metadata and
     /// the present time, so a coordinator that no longer makes progress cannot report an earlier, healthy state.

@@ -1,7 +1,8 @@
 package import Model
 
-/// The handling of partitions that cannot be read (decision 0365). A short failure only delays the next restore point.
-/// After a timeout, the session leaves the partition out of the search for a cut, and the point records that fact.
+/// The handling of partitions that cannot be read (docs/design/backup.md). A short failure only delays the next restore
+/// point. After a timeout, the session leaves the partition out of the search for a cut, and the point records that
+/// fact.
 extension BackupSession {
     /// The partitions that the current round reads, in ascending order.
     package var includedPartitions: [TopicPartition] {

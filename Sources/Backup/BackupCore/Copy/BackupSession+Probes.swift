@@ -2,9 +2,9 @@ internal import Bytes
 package import Model
 internal import Records
 
-/// The handling of offsets that a leader cannot serve (decision 0469), and the comparison of earlier copies with the
-/// leaders' logs (decision 0468). A *gap* is a range of offsets that the backup has skipped because the leader could
-/// not serve it. A *probe* is a fetch that examines the leader's log instead of continuing the copy.
+/// The handling of offsets that a leader cannot serve (docs/design/backup.md), and the comparison of earlier copies
+/// with the leaders' logs. A *gap* is a range of offsets that the backup has skipped because the leader could not serve
+/// it. A *probe* is a fetch that examines the leader's log instead of continuing the copy.
 extension BackupSession {
     /// The maximum number of gaps that the state lists for one log. Beyond this limit, a new gap is merged with the
     /// last gap.
@@ -124,9 +124,9 @@ extension BackupSession {
         return true
     }
 
-    /// Compares the copies of a new restore point with the earlier copies whose last batch has been compacted (decision
-    /// 0486). The comparison must wait for the cut, because the record that has replaced a sampled key can lie beyond
-    /// the high watermark of a copy pass.
+    /// Compares the copies of a new restore point with the earlier copies whose last batch has been compacted
+    /// (docs/design/backup.md). The comparison must wait for the cut, because the record that has replaced a sampled
+    /// key can lie beyond the high watermark of a copy pass.
     mutating func compareKeySamples(now: Timestamp) {
         for partition in includedPartitions {
             guard let id = logIDs[partition], let sample = state.keySamples[id],

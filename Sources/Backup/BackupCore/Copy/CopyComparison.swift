@@ -1,6 +1,7 @@
 internal import Model
 
-/// The comparison of the copies in a new restore point with the earlier copies that they replace (decision 0468).
+/// The comparison of the copies in a new restore point with the earlier copies that they replace
+/// (docs/design/backup.md).
 ///
 /// The comparison with an earlier copy has one of three results: the new copy continues the history of the earlier
 /// copy, the partition has returned to an earlier state (a *rewind*), or the comparison stays *open* until a later

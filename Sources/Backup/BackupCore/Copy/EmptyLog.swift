@@ -1,8 +1,8 @@
 internal import Model
 
 /// The evidence that a partition has never had a record: its leader has reported the high watermark 0. If such a
-/// partition loses its leader, a restore does not need `--accept-loss` (decision 0365). The point still lists the
-/// partition as unread, and the verdict has a warning, because the leader may have accepted records after its last
+/// partition loses its leader, a restore does not need `--accept-loss` (docs/design/backup.md). The point still lists
+/// the partition as unread, and the verdict has a warning, because the leader may have accepted records after its last
 /// response to the backup.
 struct EmptyLog {
     /// The maximum time between the leader's last response and the metadata that shows no leader. After a longer time,

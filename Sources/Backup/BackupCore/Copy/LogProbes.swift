@@ -5,9 +5,9 @@ internal import Model
 struct LogProbes {
     /// A probe that a copy pass sends after it has copied the log up to the high watermark.
     enum Check {
-        /// Compares the last batch of an earlier copy with the leader's log (decision 0468).
+        /// Compares the last batch of an earlier copy with the leader's log (docs/design/backup.md).
         case earlierCopy(EarlierCopy, lastBatch: BatchFingerprint)
-        /// Tests whether the leader can serve an offset of a gap again (decision 0469).
+        /// Tests whether the leader can serve an offset of a gap again (docs/design/backup.md).
         case gap(Range<Offset>, at: Offset)
 
         var offset: Offset {

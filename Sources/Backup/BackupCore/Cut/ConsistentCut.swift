@@ -1,7 +1,8 @@
 package import Model
 
 /// The search for a consistent cut through all logs. A cut is an end offset for each log. The cut is consistent if it
-/// contains each transaction either in all partitions or in no partition. Decision 0268 has the proof of the algorithm.
+/// contains each transaction either in all partitions or in no partition. docs/design/backup.md has the proof of the
+/// algorithm.
 ///
 /// The algorithm uses three terms:
 ///

@@ -3,7 +3,7 @@ internal import Model
 
 /// The copy of a partition in an earlier restore point. A new chain copies every partition again, and a chain can also
 /// repeat the copy of one partition. Until the backup has compared the two copies, the state keeps this description,
-/// and retention keeps the chain of the earlier copy (decision 0468).
+/// and retention keeps the chain of the earlier copy (docs/design/backup.md).
 struct EarlierCopy: Equatable, Sendable {
     let chain: Int64
     /// The time of the last restore point that has this copy.

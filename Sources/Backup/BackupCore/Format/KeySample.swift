@@ -3,7 +3,7 @@ internal import Model
 internal import Records
 
 /// The most recently written keys of a compacted log. The backup uses these keys to detect a rewind if compaction has
-/// removed the last batch of an earlier copy from the leader's log (decision 0486).
+/// removed the last batch of an earlier copy from the leader's log (docs/design/backup.md).
 ///
 /// Compaction removes a committed value only if a later record has the same key. A new copy must therefore have each
 /// sampled key of the earlier copy at the sampled offset or at a later offset, unless a tombstone has deleted the key

@@ -39,7 +39,7 @@ package struct ObjectName: Hashable, Sendable, CustomStringConvertible {
 
 /// The keys of end pointers. An *end pointer* is a small object whose key names the object with the newest restore
 /// point of a chain, such as `backup-end-000001-000000000042`. The end pointer reveals that the last objects of the
-/// chain have been removed (decision 0485).
+/// chain have been removed (docs/design/backup.md).
 extension ObjectName {
     /// The key prefix of all end pointers. This prefix sorts before `keyPrefix`, so a tool that copies the bucket in
     /// key order copies the end pointers first. If that tool is interrupted, the end pointers reveal the missing

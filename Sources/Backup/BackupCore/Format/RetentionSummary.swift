@@ -33,7 +33,7 @@ package struct RetentionLimits: Equatable, Sendable {
 }
 
 /// A sample of one log's batches, and the longest retention that the log has had in this chain. The backup uses the
-/// summary to distinguish regular retention from DeleteRecords and from a lowered retention (decision 0430).
+/// summary to distinguish regular retention from DeleteRecords and from a lowered retention (docs/design/backup.md).
 struct RetentionSummary: Equatable, Sendable {
     struct Sample: Equatable, Sendable {
         let baseOffset: Offset

@@ -2,7 +2,7 @@ internal import Bytes
 package import Model
 
 /// A partition that the backup could not read when it took a restore point, for example because the partition had no
-/// leader. The point has the records of the partition that were copied earlier (decision 0365).
+/// leader. The point has the records of the partition that were copied earlier (docs/design/backup.md).
 package struct UnreadPartition: Equatable, Sendable {
     /// The time of the last restore point for which the partition was read, or `.none`.
     package let lastReadTime: Timestamp

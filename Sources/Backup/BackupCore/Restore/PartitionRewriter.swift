@@ -4,7 +4,7 @@ package import Model
 package import Records
 
 /// The state machine that turns the committed records of one partition into batches for a running cluster, and finds
-/// the new position of each consumer group (decision 0367).
+/// the new position of each consumer group (docs/design/backup.md).
 ///
 /// All batches belong to one idempotent producer, and the sequence number of a batch is its offset in the new log. A
 /// retried batch is therefore written only once, also by a resumed restore.

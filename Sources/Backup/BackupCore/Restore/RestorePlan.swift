@@ -7,7 +7,7 @@ internal import Records
 internal import Wire
 
 /// The layout of a restored cluster. The plan depends only on the restore point and the brokers, so that all nodes
-/// compute the same plan without communicating (decision 0270).
+/// compute the same plan without communicating (docs/design/backup.md).
 package struct RestorePlan: Sendable {
     /// A partition of the restored cluster.
     package struct Partition: Sendable {
@@ -51,7 +51,7 @@ package struct RestorePlan: Sendable {
     ///   - replicationFactor: The replication factor of all topics, or nil to keep each topic's own factor. It is
     ///     limited to the number of brokers.
     ///   - attachedEpochs: The result of `firstEpoch` for each topic that continues its segments in the bucket of the
-    ///     source cluster (decision 0410).
+    ///     source cluster (docs/design/backup.md).
     package init(
         _ point: RestorePoint, brokers: Set<BrokerID>, replicationFactor: Int? = nil,
         attachedEpochs: [Identifier: LeaderEpoch] = [:]

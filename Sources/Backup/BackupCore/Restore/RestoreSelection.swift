@@ -69,7 +69,7 @@ package struct LostRange: Sendable {
 }
 
 /// The offsets that a restore has to read. The selection receives the objects of a chain in order, and finds the
-/// offsets that are lost because objects are damaged (decision 0366).
+/// offsets that are lost because objects are damaged (docs/design/backup.md).
 package struct RestoreSelection: Sendable {
     private struct Log {
         let partition: RestorePoint.Partition

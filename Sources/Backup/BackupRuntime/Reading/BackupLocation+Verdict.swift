@@ -19,7 +19,7 @@ extension RestoreVerdict {
 
 extension BackupLocation {
     /// Returns the verdict on a restore of the whole point. All commands except the restore of single topics use this
-    /// method, so they give the same verdict (decision 0470).
+    /// method, so they give the same verdict (docs/design/backup.md).
     ///
     /// - Parameters:
     ///   - readsRecords: Whether to read all records of the point. Otherwise the verdict omits corrupt objects, and the

@@ -27,7 +27,7 @@ package struct ScannedObject: Sendable {
 ///
 /// Every scan checks that each object continues the offsets of the previous object, so a restore rejects the same holes
 /// as `backup verify`. For that check, the scan also reads the manifests from the preceding checkpoint on. The scan
-/// continues after a damaged object, and fails only if a restore needs offsets of that object (decision 0366).
+/// continues after a damaged object, and fails only if a restore needs offsets of that object (docs/design/backup.md).
 package final class ObjectScan {
     /// The limits on the number and total size of the objects that are read ahead. A single object may exceed the size
     /// limit.

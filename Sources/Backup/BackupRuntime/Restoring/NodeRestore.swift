@@ -8,8 +8,8 @@ internal import ProducerState
 internal import Records
 internal import TextFormats
 
-/// The restore of one node's partition logs (decision 0270). The restore blocks its event loop on disk I/O, while the
-/// store's threads read ahead.
+/// The restore of one node's partition logs (docs/design/backup.md). The restore blocks its event loop on disk I/O,
+/// while the store's threads read ahead.
 ///
 /// The directories are unusable until the caller formats them with the plan's metadata, which is the last step.
 package final class NodeRestore {

@@ -3,12 +3,12 @@ package import ClientRuntime
 internal import Model
 internal import Ports
 
-/// A running backup. The service continues the newest chain in a location, and applies the retention period (decision
-/// 0269).
+/// A running backup. The service continues the newest chain in a location, and applies the retention period
+/// (docs/design/backup.md).
 ///
 /// When the first restore point of the current chain is as old as the retention period, the older chains are deleted
 /// and a new chain starts. The current chain continues until the new chain has its first restore point, so there is no
-/// period without restore points. A new chain also starts if an object of the current chain is damaged (decision 0366).
+/// period without restore points. A new chain also starts if an object of the current chain is damaged.
 package final class BackupService {
     /// The longest delay before a new chain replaces a damaged chain. The delay limits the load on the cluster if
     /// the store damages every chain.

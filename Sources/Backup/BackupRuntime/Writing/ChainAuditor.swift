@@ -3,8 +3,8 @@ internal import Bytes
 internal import Model
 internal import Ports
 
-/// The continuous check of the chain that a backup writes (decision 0366). Each step of the auditor reads the new
-/// objects back, reads a few older objects again, and compares one page of the store's listing with the chain.
+/// The continuous check of the chain that a backup writes (docs/design/backup.md). Each step of the auditor reads the
+/// new objects back, reads a few older objects again, and compares one page of the store's listing with the chain.
 final class ChainAuditor {
     enum Finding {
         /// The objects up to this manifest are intact.

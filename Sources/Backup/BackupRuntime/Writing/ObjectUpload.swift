@@ -86,7 +86,7 @@ extension BackupLocation {
     // MARK: End pointers
 
     /// Creates the end pointer that names a durable object, and then deletes older end pointers of the same chain
-    /// (decision 0485).
+    /// (docs/design/backup.md).
     ///
     /// - Parameters:
     ///   - shouldRetry: Receives the failure after each series of attempts, and returns whether to start another

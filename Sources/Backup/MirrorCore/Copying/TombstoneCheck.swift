@@ -3,7 +3,7 @@ package import Model
 package import Records
 
 /// The check that a copy has missed no tombstone, after the copy has read offset gaps that compaction left in the
-/// source (decision 0471).
+/// source (docs/design/mirror.md).
 ///
 /// The check reads the local log and the source's log side by side. Compaction removes a committed value only if a
 /// later record has the same key. If the source lacks a value, and the local log has no later record with that key, the

@@ -10,7 +10,8 @@ internal import InternalRecords
 ///
 /// A read-only topic still receives transaction markers, because a transactional producer aborts its transaction after
 /// each rejected write and then tries again. The log end offsets of such a topic never stop growing. The last cut must
-/// therefore reach only the log end offsets that were read after the last data batch had arrived (decision 0472).
+/// therefore reach only the log end offsets that were read after the last data batch had arrived
+/// (docs/design/mirror.md).
 package struct SwitchProgress {
     /// The time for which the source's topics must have been read-only before the last cut begins. A Kafka broker
     /// returns a new config shortly before its logs apply that config.

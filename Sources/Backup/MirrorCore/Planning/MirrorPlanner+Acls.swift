@@ -3,7 +3,7 @@ package import InternalRecords
 internal import Metadata
 package import Model
 
-/// The decisions about the ACLs that follow the source (decisions 0477 and 0488).
+/// The decisions about the ACLs that follow the source (docs/design/mirror.md).
 ///
 /// The applications of a topic that has failed over use this cluster, so the source's ACLs no longer control their
 /// access. The mirror removes no ACL that concerns such a topic, and creates no ACL that concerns only such topics.
@@ -133,8 +133,8 @@ extension MirrorPlanner {
     /// finishes a failover far below the size limit of the metadata log.
     private static let aclHashesMax = 50_000
 
-    /// Returns the hashes of this cluster's ACLs that concern each of `topics` (decision 0488). The hashes of the topic
-    /// ACLs come first, so that the limit omits the ACLs of groups and transactional IDs first.
+    /// Returns the hashes of this cluster's ACLs that concern each of `topics` (docs/design/mirror.md). The hashes of
+    /// the topic ACLs come first, so that the limit omits the ACLs of groups and transactional IDs first.
     func aclHashes(of topics: [Identifier]) -> [Identifier: [Int64]] {
         guard !topics.isEmpty else { return [:] }
         typealias Entry = (acl: ClusterMirrorChange.Acl, hash: Int64)

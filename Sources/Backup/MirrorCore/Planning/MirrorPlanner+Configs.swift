@@ -3,7 +3,7 @@ package import InternalRecords
 internal import Metadata
 package import Model
 
-/// The decisions about the topic configs that follow the source (decision 0476).
+/// The decisions about the topic configs that follow the source (docs/design/mirror.md).
 extension MirrorPlanner {
     /// The configs that determine which records compaction may remove.
     package static let compactionConfigs = [

@@ -4,8 +4,8 @@ package import InternalRecords
 package import Metadata
 package import Model
 
-/// The decisions that store the cuts, and that advance the log start offsets while no cut can be taken (decisions 0473
-/// and 0501).
+/// The decisions that store the cuts, and that advance the log start offsets while no cut can be taken
+/// (docs/design/mirror.md and decision 0501).
 extension MirrorPlanner {
     /// Returns true if a change from `store` must be written to the metadata log. The time of an unchanged cut is
     /// stored only once a minute, so that an idle mirror does not fill that log.

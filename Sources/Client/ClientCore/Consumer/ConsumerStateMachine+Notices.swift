@@ -1,6 +1,6 @@
 internal import Model
 
-// The detection of deleted and recreated topics, and the queue of notices (decision 0170).
+// The detection of deleted and recreated topics, and the queue of notices (docs/design/client.md).
 
 extension ConsumerStateMachine {
     /// How long a broker may lag behind the others before its metadata counts as current.

@@ -1,5 +1,5 @@
 /// A declaration of the settings that a plug-in reads. The worker warns that all other settings have no effect
-/// (decision 0188). A name that ends with a dot stands for all names with that prefix.
+/// (docs/design/connect.md). A name that ends with a dot stands for all names with that prefix.
 public struct SettingUsage: Sendable {
     /// A condition under which some settings have no effect.
     public struct Rule: Sendable {

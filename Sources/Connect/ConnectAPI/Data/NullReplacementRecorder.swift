@@ -1,6 +1,7 @@
 private import Synchronization
 
-/// A recorder of the optional fields whose NULL a plug-in has replaced with the field's default (decision 0210).
+/// A recorder of the optional fields whose NULL a plug-in has replaced with the field's default
+/// (docs/design/connect.md).
 ///
 /// Kafka's converters and transforms make this replacement by default. The worker installs one recorder on the thread
 /// of each task, and queries the recorder after each plug-in has processed a record.

@@ -3,9 +3,9 @@ package import ConnectDatabase
 package import ConnectVerification
 internal import TextFormats
 
-/// The task's side of the background verification (decision 0375). A *check* is a comparison of a table with its topic.
-/// This class requests checks, stores the `TableCheckLedger` in the task's offsets, and handles the requests of the
-/// verification threads. Only the task's thread may use this class.
+/// The task's side of the background verification (docs/design/capture.md). A *check* is a comparison of a table with
+/// its topic. This class requests checks, stores the `TableCheckLedger` in the task's offsets, and handles the requests
+/// of the verification threads. Only the task's thread may use this class.
 package final class CheckRequester {
     package static let offsetKey = TableCheckLedger.offsetKey
     /// The name prefixes of the settings that do not affect the records of a verified table. After a change of any

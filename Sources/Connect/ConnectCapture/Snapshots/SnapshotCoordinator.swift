@@ -65,7 +65,7 @@ package protocol SnapshotSource: AnyObject {
     func closeConnections()
 }
 
-/// The component that merges snapshots into the stream of changes, for all databases (decisions 0111 and 0278). It
+/// The component that merges snapshots into the stream of changes, for all databases (docs/design/capture.md). It
 /// corresponds to Debezium's `ChangeEventSourceCoordinator`.
 ///
 /// The coordinator writes the rows of a part after the transactions that the part's view contains, and before all later

@@ -9,7 +9,7 @@ internal import Records
 /// The task that reads its assigned partitions of the source cluster. The worker writes the records to the target.
 ///
 /// As in Kafka, the stored offset of a partition is the offset of the last mirrored record. The topic ID is stored too,
-/// because the offsets of a deleted topic do not apply to a new topic with the same name (decision 0135).
+/// because the offsets of a deleted topic do not apply to a new topic with the same name (docs/design/connect.md).
 final class MirrorSourceTask: SourceTask {
     /// The interval between offset syncs for each partition's last record. The task also writes syncs at each commit.
     private static let syncInterval = Duration.seconds(10)

@@ -5,7 +5,7 @@ internal import SQLClient
 
 /// The source of snapshot parts for MySQL and MariaDB. A part is either a transaction with a known binlog position, or
 /// a chunk of rows. The decoder removes a row from a chunk when the stream delivers a change of that row
-/// (decision 0278).
+/// (docs/design/capture.md).
 final class BinlogSnapshots: SnapshotSource {
     private let tables: SnapshotTables
     private let decoder: BinlogDecoder

@@ -2,7 +2,7 @@
 /// transaction only after XA COMMIT.
 ///
 /// This state is only a cache. If a transaction is too large or was prepared before the task started, its events are
-/// read again from the binlog (decision 0279).
+/// read again from the binlog (docs/design/capture.md).
 final class PreparedTransactions {
     /// The events of a committed transaction.
     final class Replay {

@@ -2,8 +2,8 @@ internal import ConnectAPI
 internal import ConnectCapture
 internal import ConnectDatabase
 
-/// The component that finds the table definition for decoding the rows events that follow a table map event (decision
-/// 0276).
+/// The component that finds the table definition for decoding the rows events that follow a table map event
+/// (docs/design/capture.md).
 ///
 /// The resolver uses the first of these sources that agrees with the table map: the schema history, the table map's own
 /// full metadata, and the catalog. The catalog is used only if no later DDL statement has changed the table.

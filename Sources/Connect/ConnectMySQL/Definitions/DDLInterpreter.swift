@@ -1,6 +1,6 @@
 internal import ConnectCapture
 
-/// An interpreter of the statements that create, alter, rename and drop tables (decision 0276).
+/// An interpreter of the statements that create, alter, rename and drop tables (docs/design/capture.md).
 ///
 /// The server has already accepted each statement, so the interpreter reads only what affects columns and keys. If the
 /// interpreter cannot parse a statement, the table's definition becomes unknown.

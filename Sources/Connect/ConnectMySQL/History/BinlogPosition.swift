@@ -3,7 +3,7 @@ internal import ConnectCapture
 internal import TextFormats
 
 /// The position in the binlog up to which the task has returned events. The position is stored as the source offset, in
-/// Debezium's format with additional members (decision 0277).
+/// Debezium's format with additional members (docs/design/capture.md).
 struct BinlogPosition: Equatable, SnapshotPosition {
     /// The task's progress in the transaction that follows the position.
     struct PartialTransaction: Equatable {

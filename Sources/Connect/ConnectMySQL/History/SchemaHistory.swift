@@ -9,8 +9,8 @@ internal import TextFormats
 ///
 /// Each record that this connector writes has a random ID and the ID of the previous record, and each source offset
 /// contains the ID of the latest record. Recovery follows this chain of IDs instead of comparing binlog positions.
-/// Recovery therefore ignores the records of a task that crashed before it stored its offset (decision 0276). Binlog
-/// positions are compared only if Debezium or a user wrote the offset.
+/// Recovery therefore ignores the records of a task that crashed before it stored its offset (docs/design/capture.md).
+/// Binlog positions are compared only if Debezium or a user wrote the offset.
 final class SchemaHistory {
     /// A statement and its effects, which become one record.
     struct Entry {

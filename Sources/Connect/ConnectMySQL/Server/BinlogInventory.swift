@@ -2,7 +2,7 @@ internal import ConnectAPI
 internal import ConnectDatabase
 
 /// A summary of the binlog files and GTIDs that a server has. The connector uses the summary to decide whether
-/// streaming can resume at a position without missing any changes (decision 0277).
+/// streaming can resume at a position without missing any changes (docs/design/capture.md).
 struct BinlogInventory {
     /// The reason why streaming cannot resume at a position on this server.
     struct Gap: Equatable {

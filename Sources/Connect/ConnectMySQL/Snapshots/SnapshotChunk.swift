@@ -6,7 +6,7 @@ internal import ConnectCapture
 ///
 /// If the stream delivers a change of a row in the meantime, the chunk omits that row. The remaining rows have not
 /// changed since before the query, so a snapshot event never has an older value than a preceding event of the same row
-/// (decision 0278).
+/// (docs/design/capture.md).
 final class SnapshotChunk: SnapshotPart {
     /// The limits of a chunk, which apply regardless of `incremental.snapshot.chunk.size`, because a chunk is held in
     /// memory.

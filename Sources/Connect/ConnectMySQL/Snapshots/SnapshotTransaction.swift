@@ -3,8 +3,8 @@ internal import ConnectCapture
 internal import ConnectDatabase
 internal import SQLClient
 
-/// A read-only transaction, and the binlog position that corresponds to the data that the transaction sees (decision
-/// 0278).
+/// A read-only transaction, and the binlog position that corresponds to the data that the transaction sees
+/// (docs/design/capture.md).
 final class SnapshotTransaction {
     /// The interval at which a snapshot without a lock checks whether MySQL has finished its commits.
     private static let commitCheckInterval = Duration.milliseconds(10)

@@ -1,7 +1,7 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// A reader that queries a table for unchanged TOAST values, which the WAL of an update omits (decision 0133).
+/// A reader that queries a table for unchanged TOAST values, which the WAL of an update omits (docs/design/capture.md).
 ///
 /// The table may already have newer values. In that case, a later event in the stream has those newer values too.
 final class ColumnReselector {

@@ -4,7 +4,7 @@ internal import ConnectDatabase
 internal import SQLClient
 
 /// The source of snapshot parts for PostgreSQL. Each part is read in one transaction. The set of transactions that are
-/// visible to that transaction determines the part's place in the replication stream (decision 0111).
+/// visible to that transaction determines the part's place in the replication stream (docs/design/capture.md).
 final class PostgresSnapshots: SnapshotSource {
     /// The number of recently streamed transactions that are checked for visibility in a new snapshot. Older
     /// transactions are certainly visible, because a streamed transaction is invisible only until its commit finishes.

@@ -3,7 +3,7 @@ internal import ConnectDatabase
 internal import ConnectVerification
 internal import SQLClient
 
-/// The query that detects DDL, which the replication stream does not report (decision 0375).
+/// The query that detects DDL, which the replication stream does not report (docs/design/capture.md).
 ///
 /// The fingerprint of a table consists of the `xmin` of each catalog row that defines or publishes the table or one of
 /// its partitions. An `xmin` also reveals a change that was later reverted. The fingerprint uses the table's row in

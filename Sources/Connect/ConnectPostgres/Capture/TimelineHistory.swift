@@ -10,7 +10,7 @@ struct WALIdentity: Equatable {
 }
 
 /// The server's current timeline and its ancestors, which show whether an offset is valid after a failover
-/// (decision 0185).
+/// (docs/design/capture.md).
 struct TimelineHistory {
     let identity: WALIdentity
     /// For each ancestor timeline, the LSN at which the server's history branches off from that timeline.

@@ -8,7 +8,8 @@ struct LastSentTransaction: Equatable {
     var time: Int64?
 }
 
-/// A check that the WAL between the slot and the offset is the same WAL that the task has read (decision 0185).
+/// A check that the WAL between the slot and the offset is the same WAL that the task has read
+/// (docs/design/capture.md).
 ///
 /// A restored disk snapshot keeps its timeline and its slots, and writes new transactions at LSNs that the offset has
 /// already passed. To detect such a restore, the task starts the stream before the offset. The check passes only if the

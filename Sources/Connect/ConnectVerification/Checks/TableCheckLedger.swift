@@ -1,7 +1,7 @@
 internal import Bytes
 
 /// The state machine that records which captured tables are verified, and decides which tables need a *check*, which is
-/// a comparison of the table with its topic (decision 0375). All times are in milliseconds since 1970.
+/// a comparison of the table with its topic (docs/design/capture.md). All times are in milliseconds since 1970.
 ///
 /// Each request for a check has a sequence number. Only a comparison that began after the latest request can satisfy
 /// that request, because an earlier comparison may have read the table before the change that caused the request.

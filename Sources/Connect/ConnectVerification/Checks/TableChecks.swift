@@ -1,6 +1,6 @@
 private import Synchronization
 
-/// The state that a capture task shares with the threads that verify its tables (decision 0375).
+/// The state that a capture task shares with the threads that verify its tables (docs/design/capture.md).
 package final class TableChecks: Sendable {
     /// The values of the setting `verification.mode`.
     package enum Mode: String, CaseIterable, Sendable { case report, repair, off }

@@ -1,5 +1,5 @@
 /// The state machine that decides whether a table without a key and its topic have the same number of copies of one row
-/// (decision 0415). An insert event adds a copy, a delete event removes a copy, and an update event does both.
+/// (docs/design/capture.md). An insert event adds a copy, a delete event removes a copy, and an update event does both.
 ///
 /// The *window* is the range of the topic's offsets whose changes the table scan may or may not have seen.
 struct KeylessRowHistory {

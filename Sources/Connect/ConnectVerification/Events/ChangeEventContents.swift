@@ -1,7 +1,7 @@
 package import ConnectAPI
 
-/// Functions that read Debezium's envelope, for the events that have no key (decision 0415). The values of all columns
-/// identify a row of a table without a key, so the events must have the envelope with the complete old row.
+/// Functions that read Debezium's envelope, for the events that have no key (docs/design/capture.md). The values of all
+/// columns identify a row of a table without a key, so the events must have the envelope with the complete old row.
 package enum ChangeEventContents {
     /// Returns the names of the columns in an event's new row, or nil if the event has no new row.
     static func columnNames(of event: ConnectRecord) -> Set<String>? {

@@ -14,7 +14,7 @@ package struct RecordLayout {
         let value: Value
     }
 
-    /// The columns whose values identify a row if the records have no key (decision 0415).
+    /// The columns whose values identify a row if the records have no key (docs/design/capture.md).
     private let keylessColumns: Set<String>?
     private let origin: RecordOrigin
     /// The connector's ID, or nil if its events have no context headers.

@@ -5,7 +5,7 @@ internal import Platform
 package import TextFormats
 
 /// A worker that only validates connectors, for `martlet connect check`. The worker opens no listener, does not contact
-/// Kafka, and stores nothing (decision 0218).
+/// Kafka, and stores nothing (docs/design/connect.md).
 package struct OfflineWorker {
     /// The result of checking one connector's settings.
     package struct Assessment {

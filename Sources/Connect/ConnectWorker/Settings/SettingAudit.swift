@@ -1,8 +1,9 @@
 internal import ConnectAPI
 internal import ConnectCore
 
-/// A check that finds the connector settings that neither the worker nor a plug-in reads (decision 0188). Kafka ignores
-/// such settings silently. The check skips plug-ins that do not exist, because validation reports them as errors.
+/// A check that finds the connector settings that neither the worker nor a plug-in reads (docs/design/connect.md).
+/// Kafka ignores such settings silently. The check skips plug-ins that do not exist, because validation reports them as
+/// errors.
 struct SettingAudit {
     /// The maximum number of settings to check. The limit exists because searching for similar names is slow.
     private static let settingsMax = 1_000

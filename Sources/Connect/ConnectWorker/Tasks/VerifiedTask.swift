@@ -14,7 +14,8 @@ struct Correction {
     var rowHash: Int?
 }
 
-/// The state that a running capture task shares with the threads that verify and repair its topics (decision 0375).
+/// The state that a running capture task shares with the threads that verify and repair its topics
+/// (docs/design/capture.md).
 ///
 /// A repair gives its records to the task, which writes them after one of its own batches. The task omits the repair
 /// records of a key if the task has written a *live change* of that key since the repair began, because that change is

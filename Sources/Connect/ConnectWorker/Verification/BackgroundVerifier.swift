@@ -4,7 +4,8 @@ internal import ConnectVerification
 internal import Model
 internal import Platform
 
-/// The thread that performs the checks that a capture task requests, for as long as the task runs (decision 0375).
+/// The thread that performs the checks that a capture task requests, for as long as the task runs
+/// (docs/design/capture.md).
 enum BackgroundVerifier {
     private static let pollInterval = Duration.milliseconds(250)
     /// The topics are listed as often as the offsets are flushed, within these limits.

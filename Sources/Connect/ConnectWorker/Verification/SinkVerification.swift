@@ -6,7 +6,7 @@ internal import Model
 internal import Patterns
 internal import Records
 
-/// The comparison of a sink's tables with its topics (decision 0211).
+/// The comparison of a sink's tables with its topics (docs/design/capture.md).
 ///
 /// The tables lag behind the topics, so a row may match any record in a *window* of offsets. The window starts at the
 /// offsets that the sink has committed before the table scan, and ends at the topics' end offsets after the scan.

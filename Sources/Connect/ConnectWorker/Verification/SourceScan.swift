@@ -4,7 +4,8 @@ internal import ConnectVerification
 internal import Model
 internal import Records
 
-/// One pass that reads captured tables and their topics into a new `TableComparison` of the session (decision 0211).
+/// One pass that reads captured tables and their topics into a new `TableComparison` of the session
+/// (docs/design/capture.md).
 ///
 /// The topics lag behind the tables, so a row may match any record in a *window* of offsets. The window starts at the
 /// topic's end offsets before the table scan, and ends when the connector has delivered every change that the scan may

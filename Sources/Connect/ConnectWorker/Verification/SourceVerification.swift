@@ -2,7 +2,7 @@ internal import ConnectAPI
 internal import ConnectVerification
 internal import Model
 
-/// The verification of a capture connector (decisions 0211 and 0375). It compares the selected tables with their
+/// The verification of a capture connector (docs/design/capture.md). It compares the selected tables with their
 /// topics, repairs the topics on request, and records the outcomes for the status of the connector's task.
 final class SourceVerification {
     /// The maximum number of repairs in one verification. Several repairs may be necessary, because a repair skips the

@@ -5,9 +5,9 @@ internal import ConnectVerification
 internal import Model
 internal import Records
 
-/// One repair of a capture connector's topics (decision 0375). The repair compares the differing keys again, and has
-/// the connector's task write a snapshot event or a delete event for each key that still differs. It then reads the
-/// new records of the topics, to confirm that the differences have disappeared.
+/// One repair of a capture connector's topics (docs/design/capture.md). The repair compares the differing keys again,
+/// and has the connector's task write a snapshot event or a delete event for each key that still differs. It then reads
+/// the new records of the topics, to confirm that the differences have disappeared.
 struct TopicRepair {
     struct Outcome {
         /// The comparison of the repaired keys after the repair, with the number of corrected rows.

@@ -3,8 +3,8 @@ internal import Health
 internal import Model
 internal import TextFormats
 
-/// The analysis behind `martlet explain` (decision 0114). The analysis changes nothing in the cluster. It also works
-/// against Apache Kafka, but cannot report the causes of rebalances there.
+/// The analysis behind `martlet explain` (docs/design/tools-and-console.md). The analysis changes nothing in the
+/// cluster. It also works against Apache Kafka, but cannot report the causes of rebalances there.
 ///
 /// The explainer samples offsets once a second until everything that was pending at the start has completed, or until
 /// the observation period ends. A healthy, idle subject therefore needs only one sample.

@@ -48,7 +48,8 @@ extension [BrokerTieredPartitions] {
 
 extension Admin {
     /// Returns true if the cluster has the topic `__remote_log_metadata`. In such a cluster, a topic that has lost its
-    /// configs can have remote records although the topic does not enable tiered storage (decision 0298).
+    /// configs can have remote records although the topic does not enable tiered storage
+    /// (docs/design/tiered-storage.md).
     package func hasRemoteLogMetadataTopic() async throws(ClientError) -> Bool {
         try await describeTopics([.remoteLogMetadataTopic]).contains { $0.1.value != nil }
     }

@@ -4,8 +4,8 @@ internal import Model
 internal import WireMessages
 
 extension ClientError {
-    /// True if no response arrived in time, so that the error shows nothing about the server (decision 0504). The
-    /// deadline of a command cancels the requests that are in flight.
+    /// True if no response arrived in time, so that the error shows nothing about the server (docs/design/health.md).
+    /// The deadline of a command cancels the requests that are in flight.
     package var isTimeout: Bool {
         switch self {
         case .unresponsive, .timedOut, .cancelled, .rejected(.requestTimedOut, _): true

@@ -6,7 +6,8 @@ internal import Wire
 internal import WireMessages
 
 /// A request for a node's observations or for the state of tiered storage, which is sent in a private tagged field of
-/// DescribeLogDirs (decisions 0265 and 0360). The broker responds with JSON in the same field.
+/// DescribeLogDirs (docs/design/tiered-storage.md and docs/design/health.md). The broker responds with JSON in the same
+/// field.
 struct LogDirsQuery: Sendable {
     private static let responseTimeout = Duration.seconds(3)
     /// The maximum number of requests, and the delay between them, while the broker loads metadata.

@@ -2,7 +2,7 @@ internal import Model
 
 /// The timeouts of a `ClusterProbe`. The timeouts start short, so that a tool reports an outage within seconds. They
 /// grow if the network or the servers are slow, so that the probe still receives the responses of a slow cluster
-/// (decision 0504).
+/// (docs/design/health.md).
 struct ProbeTimeouts: Hashable, Sendable {
     private static let responseMin = Duration.milliseconds(2_500)
     private static let responseMax = Duration.seconds(30)

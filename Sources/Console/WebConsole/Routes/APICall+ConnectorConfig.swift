@@ -5,7 +5,7 @@ internal import TextFormats
 /// The routes that create a connector and change its configuration.
 ///
 /// A request contains only the settings that change. The console merges them into the worker's copy of the
-/// configuration, so an unchanged secret never passes through the browser (decision 0136).
+/// configuration, so an unchanged secret never passes through the browser (docs/design/tools-and-console.md).
 extension APICall {
     /// A connector's configuration before and after a request.
     private struct ConnectorChange {

@@ -75,7 +75,8 @@ extension APICall {
     }
 
     /// Returns the status of the partitions that are tiered or have remote records. In a cluster that uses tiered
-    /// storage, a topic can have remote records although its `configs` do not enable tiered storage (decision 0298).
+    /// storage, a topic can have remote records although its `configs` do not enable tiered storage
+    /// (docs/design/tiered-storage.md).
     private func tieredPartitions(
         of topic: Identifier, from leaders: [BrokerID], _ configs: [JSONValue]?,
         clusterUsesTieredStorage: Bool

@@ -1,6 +1,6 @@
 public import Model
 
-/// A kind of credentials with which a user can log in to the console (decision 0137).
+/// A kind of credentials with which a user can log in to the console (docs/design/tools-and-console.md).
 public enum LoginMethod: Sendable {
     /// A user name and a password, for PLAIN or SCRAM.
     case password(SASLMechanism)

@@ -1,7 +1,7 @@
 public import Ports
 
 /// The checks of the `Host` and `Origin` headers, which keep other web sites from using a service through a user's
-/// browser (decision 0161).
+/// browser (docs/design/security.md).
 public struct OriginPolicy: Sendable {
     /// The clients that a service is meant for.
     public enum Audience: Sendable {

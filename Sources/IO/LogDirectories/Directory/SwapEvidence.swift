@@ -1,7 +1,7 @@
 public import Model
 
-/// The conclusions that the names in a node's readable log directories permit about interrupted swaps (decision 0024).
-/// A broker's startup and the offline hand-over both use these conclusions.
+/// The conclusions that the names in a node's readable log directories permit about interrupted swaps
+/// (docs/design/storage.md). A broker's startup and the offline hand-over both use these conclusions.
 ///
 /// A swap gives the old log the `-delete` suffix and the unique ID of the future log, and then renames the future log.
 /// Such an old log therefore proves that the future log is complete.

@@ -35,7 +35,7 @@ public struct OffsetCheckpoint: Sendable {
     }
 
     /// Reads the entry of the metadata log, which `read` omits. A controller adds this entry to the high watermark
-    /// checkpoint of each log directory (decision 0392). Apache Kafka ignores the entry.
+    /// checkpoint of each log directory (docs/design/quorum.md). Apache Kafka ignores the entry.
     public func metadataOffset() throws(LogError) -> Offset? { try allEntries().offsets[.metadata] }
 
     private func allEntries() throws(LogError) -> (

@@ -92,7 +92,7 @@ struct ClosedLogs {
         }
     }
 
-    /// Returns the entry with which a controller detects an outdated metadata log (decision 0392).
+    /// Returns the entry with which a controller detects an outdated metadata log (docs/design/quorum.md).
     private func checkpointedMetadataEnd() throws(LogError) -> Offset? {
         do throws(LogError) {
             return try OffsetCheckpoint(

@@ -4,8 +4,8 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// The state machine that writes a segment for missing records (decision 0221). The segment is swapped in like a
-/// compacted segment, so its transaction index becomes durable together with its batches.
+/// The state machine that writes a segment for missing records (docs/design/storage.md). The segment is swapped in like
+/// a compacted segment, so its transaction index becomes durable together with its batches.
 ///
 /// The task accepts only a replica that has a record for every offset. It writes at most `segment.bytes`, and the log
 /// keeps a placeholder for the remaining offsets.
@@ -33,7 +33,7 @@ struct MissingRecordsRepairTask: SegmentRewriteTask {
     private(set) var verifiedUpTo: Offset
 
     /// - Parameter isCompacted: True if compaction may have removed some of the missing records. Another replica's
-    ///   batches are then rejected, because they could restore deleted keys (decision 0054).
+    ///   batches are then rejected, because they could restore deleted keys (docs/design/storage.md).
     init(
         _ placeholder: Segment, logStart: Offset, isCompacted: Bool, epochs: LeaderEpochCache,
         configuration: LogConfiguration

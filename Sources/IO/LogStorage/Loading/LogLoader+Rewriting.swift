@@ -3,8 +3,8 @@ internal import Model
 internal import Ports
 internal import Records
 
-// The rule for the bytes that a process inherits from its predecessor (decision 0493): only a successful sync of bytes
-// that this process has written proves that they are durable.
+// The rule for the bytes that a process inherits from its predecessor (docs/design/storage.md): only a successful sync
+// of bytes that this process has written proves that they are durable.
 //
 // When a sync fails, Linux keeps the pages in the page cache and marks them clean. After a restart without a reboot,
 // reads return these pages, and a sync succeeds without writing them. Recovery cannot know whether a sync has failed.

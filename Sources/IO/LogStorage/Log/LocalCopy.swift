@@ -16,8 +16,8 @@ extension RecordBatchHeader {
     }
 }
 
-/// A replica's local batches in a range of offsets, for the comparison with a remote segment (decision 0482). Any
-/// thread can run the comparison, which blocks on disk I/O.
+/// A replica's local batches in a range of offsets, for the comparison with a remote segment
+/// (docs/design/tiered-storage.md). Any thread can run the comparison, which blocks on disk I/O.
 ///
 /// A corrupt local batch never counts as a difference, because the remote segment may be the only intact copy of that
 /// batch. A corrupt header ends the comparison of its file.

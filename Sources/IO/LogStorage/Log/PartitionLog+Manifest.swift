@@ -130,7 +130,7 @@ extension PartitionLog {
         return min(earliestOffset, unsynced?.previous ?? earliestOffset)
     }
 
-    /// Records the log start offset in the manifest, which the next flush makes durable (decision 0149).
+    /// Records the log start offset in the manifest, which the next flush makes durable (docs/design/storage.md).
     ///
     /// Deleting records must work on a full disk. If the manifest cannot be written, a checkpoint stores the offset.
     ///

@@ -4,7 +4,7 @@ internal import Ports
 internal import ProducerState
 internal import Records
 
-/// Detection and replacement of missing records (decision 0221).
+/// Detection and replacement of missing records (docs/design/storage.md).
 ///
 /// A placeholder segment without files stands for each range of missing offsets. Reads fail there, and the log start
 /// offset stays below the range. A repair replaces the placeholder with a real segment.

@@ -4,7 +4,8 @@ internal import Ports
 public import ProducerState
 internal import Records
 
-/// The methods that preserve the producer state at the start of a tiered log's local segments (decision 0267).
+/// The methods that preserve the producer state at the start of a tiered log's local segments
+/// (docs/design/tiered-storage.md).
 ///
 /// A replay of the local segments cannot recover that state, because a transaction may have begun in a remote segment.
 /// The log therefore keeps the snapshot at its first segment, and restores a lost snapshot from tiered storage.

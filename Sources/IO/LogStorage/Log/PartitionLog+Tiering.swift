@@ -79,7 +79,7 @@ public struct StoredProducerSnapshot: Sendable {
     }
 }
 
-/// The methods for logs whose oldest records are only in tiered storage (decision 0256).
+/// The methods for logs whose oldest records are only in tiered storage (docs/design/tiered-storage.md).
 ///
 /// All other operations of the log see only the local segments. The log keeps the leader epochs from `earliestOffset`
 /// on, because the epochs identify the remote segments that belong to this log.

@@ -1,6 +1,7 @@
 internal import Model
 
-/// The checks that keep a client from learning about subjects that it may not describe (decision 0163).
+/// The checks that keep a client from learning about subjects that it may not describe
+/// (docs/design/schema-registry.md).
 extension RequestHandler {
     /// Throws unless the client may describe all subjects that a schema refers to, directly or indirectly.
     ///

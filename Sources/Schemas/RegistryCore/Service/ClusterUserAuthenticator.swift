@@ -6,7 +6,7 @@ internal import SASL
 internal import Wire
 internal import WireMessages
 
-/// An authenticator that verifies HTTP clients as users of the cluster (decision 0126).
+/// An authenticator that verifies HTTP clients as users of the cluster (docs/design/schema-registry.md).
 ///
 /// The registry connects to a broker with the client's credentials and requests the client's permissions over that
 /// connection. The broker therefore applies its own users, ACLs and super users.

@@ -41,7 +41,7 @@ public struct SchemaStore: Sendable {
     }
 
     /// The highest value to which a single record can raise a context's ID counter. This limit leaves 134 million IDs
-    /// for new schemas, even after a forged record or an import with a very high ID (decision 0163).
+    /// for new schemas, even after a forged record or an import with a very high ID (docs/design/schema-registry.md).
     static let counterJumpMax = Int32.max - (1 << 27)
 
     /// The number of applied records, excluding writer claims. Equal revisions imply that the schemas are unchanged.

@@ -8,7 +8,7 @@ public struct FencedBatch: Hashable, Sendable {
     public let records: [EncodedRecord]
 }
 
-/// The state machine that allows only one instance to append to the schemas topic (decision 0125).
+/// The state machine that allows only one instance to append to the schemas topic (docs/design/schema-registry.md).
 ///
 /// All instances write as the same idempotent producer. An instance *claims* the topic by appending a record with the
 /// next producer epoch. From then on, the broker rejects the batches of all earlier epochs (KIP-360). An instance that

@@ -8,8 +8,8 @@ internal import RequestDispatch
 internal import ServerCore
 internal import Telemetry
 
-/// The builder of the series that show the health model's findings (decision 0360) and the progress of the cluster
-/// mirrors. Confined to the collector's loop.
+/// The builder of the series that show the health model's findings (docs/design/health.md) and the progress of the
+/// cluster mirrors. Confined to the collector's loop.
 final class HealthSeries {
     private enum Part: Sendable {
         case shard(ShardObservations)

@@ -8,7 +8,7 @@ internal import ServerCore
 internal import Synchronization
 
 /// The last condition of `/ready`: this broker's replicas have caught up, so that they keep no other broker from being
-/// safe to stop (decision 0505).
+/// safe to stop (docs/design/health.md).
 ///
 /// The check applies only until it has passed once. A broker that falls behind later still serves its clients, and all
 /// brokers can fall behind at the same time.

@@ -64,7 +64,7 @@ extension MetadataStore {
     }
 
     /// Creates or removes the marker files that restrict the elections of a controller that may have lost records or
-    /// its vote (decisions 0146 and 0392). Call this before the Raft state machine is created.
+    /// its vote (docs/design/quorum.md and decision 0146). Call this before the Raft state machine is created.
     ///
     /// - Parameter partitionDirectories: The log directories that hold the node's partitions. A partition log proves
     ///   that the node has lost its metadata, unless a restore wrote the log. A node without partition logs may be new.

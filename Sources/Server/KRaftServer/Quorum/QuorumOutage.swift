@@ -51,7 +51,8 @@ struct QuorumOutage {
                 [.checkSlowDisk]
             )
         }
-        // Silent voters and a slow election do not show that metadata is lost, but a wiped voter does (decision 0504).
+        // Silent voters and a slow election do not show that metadata is lost, but a wiped voter does
+        // (docs/design/health.md).
         let recovery: [Remedy] = wipedVoters.isEmpty ? [] : [.recoverQuorum]
         guard voters.count - silent.count < majority else {
             return (

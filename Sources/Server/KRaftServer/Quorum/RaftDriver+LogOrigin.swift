@@ -6,7 +6,7 @@ internal import Raft
 internal import Records
 internal import ServerCore
 
-/// The detection of a quorum that was formed again with the same cluster ID (decision 0147).
+/// The detection of a quorum that was formed again with the same cluster ID (docs/design/quorum.md).
 ///
 /// Raft compares logs by offset and epoch, and a quorum whose voters were all formatted again reuses both. A log's
 /// *origin* is the checksum of its first batch, which includes the time of the first election. A replica sends its

@@ -124,7 +124,7 @@ extension ControllerDriver {
         switch predecessor {
         case .steppedDown(let instant): controller.previousControllerResigned(at: instant)
         case .lost(let leader) where !leader.hasExited:
-            // A running predecessor grants leases until its last confirmation is too old (decision 0014).
+            // A running predecessor grants leases until its last confirmation is too old (docs/design/replication.md).
             controller.previousControllerResigned(
                 at: loop.now + ControllerSettings.confirmationAgeMax)
         case .lost(let leader):

@@ -6,7 +6,7 @@ internal import Model
 internal import ServerCore
 
 /// The check that the topics and partitions of one request fit in the memory limits of the active controller and of all
-/// registered brokers (decision 0152).
+/// registered brokers (docs/design/requests.md).
 ///
 /// Measuring the memory is not enough, because the replicas are opened only after the request has been committed. The
 /// check therefore estimates the memory from the controller's latest image, which includes the uncommitted records of

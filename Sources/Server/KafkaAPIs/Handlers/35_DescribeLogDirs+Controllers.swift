@@ -21,8 +21,8 @@ extension DescribeLogDirsHandler {
     /// tool still receives the responses of the other controllers.
     private static let controllerTimeout = Duration.milliseconds(1_500)
 
-    /// Requests the observations of the dedicated controllers, and relays them to the client (decision 0405). Clients
-    /// can rarely reach a controller listener themselves.
+    /// Requests the observations of the dedicated controllers, and relays them to the client (docs/design/health.md).
+    /// Clients can rarely reach a controller listener themselves.
     ///
     /// - Parameter subjects: The node IDs of the controllers, separated by commas. If the list is empty, the broker
     ///   queries every voter that is not a registered broker.

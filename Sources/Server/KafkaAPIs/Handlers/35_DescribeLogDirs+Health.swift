@@ -16,7 +16,7 @@ internal import Wire
 internal import WireMessages
 
 extension DescribeLogDirsHandler {
-    /// Responds with this node's observations for the health model (decision 0360).
+    /// Responds with this node's observations for the health model (docs/design/health.md).
     static func describeHealth(_ scope: RequestScope) {
         let (context, shard) = (scope.context, scope.shard)
         // Tools send this request only to the advertised address, so the request proves that the address is reachable.

@@ -14,7 +14,8 @@ internal import Wire
 internal import WireMessages
 
 extension DescribeLogDirsHandler {
-    /// The private tagged field that requests and returns the status of tiered partitions (decision 0265).
+    /// The private tagged field that requests and returns the status of tiered partitions
+    /// (docs/design/tiered-storage.md).
     static let remoteLogsTag: UInt32 = 0x4d4c + 21
     /// The private tagged field that requests and returns the remote sizes of deleted topics.
     static let deletedTopicsTag: UInt32 = 0x4d4c + 23
@@ -115,7 +116,8 @@ extension DescribeLogDirsHandler {
         return failedReplica(partition, error)
     }
 
-    /// Describes a replica that has remote records although its topic does not enable tiered storage (decision 0298).
+    /// Describes a replica that has remote records although its topic does not enable tiered storage
+    /// (docs/design/tiered-storage.md).
     private static func replicaWithoutTopicConfig(_ partition: Partition) -> JSONValue {
         let error: JSONValue = [
             "operation": "enable", "cause": "topic-not-tiered", "ageMs": 0,

@@ -1,7 +1,7 @@
 package import Ports
 
 /// The free bytes and inodes of a file system, and the one rule that decides when either of them is scarce
-/// (decision 0358).
+/// (docs/design/storage.md).
 package struct FileSystemUsage: Equatable, Sendable {
     /// The scarcity of bytes or inodes. At each higher level, the node deletes more of the data that it need not keep.
     enum Pressure: Comparable {

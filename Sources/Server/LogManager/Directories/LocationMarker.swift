@@ -8,7 +8,7 @@ package import ServerCore
 /// the host name, the listeners and the directory's path.
 ///
 /// A copy of the directory has the same directory ID as the original, and its broker may advertise the same address.
-/// The marker shows that such a process is not simply a restart of the registered broker (decision 0139).
+/// The marker shows that such a process is not simply a restart of the registered broker (docs/design/replication.md).
 package struct LocationMarker: Sendable {
     private static let prefix = ".martlet_location."
     private static let hostNamePath = "/proc/sys/kernel/hostname"

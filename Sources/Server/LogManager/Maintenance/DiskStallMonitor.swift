@@ -10,7 +10,7 @@ internal import Telemetry
 ///
 /// A stall is temporary: the directory stays online, and no sync is assumed to have succeeded before it returns. If
 /// the broker as a whole cannot work, it requests to be fenced. If other directories are healthy, only the
-/// replicas in the stalled one leave their ISRs. See decision 0078.
+/// replicas in the stalled one leave their ISRs. See docs/design/storage.md.
 package final class DiskStallMonitor {
     static let interval = Duration.seconds(1)
 

@@ -5,8 +5,8 @@ package import ServerCore
 
 /// The background flushes of one event loop's logs in one log directory: checkpoints, and the flushes that let the
 /// journal release its groups. Each request starts a *pass*, which flushes its logs in batches. The journal's
-/// `FlushPace` limits the speed of a pass, so that the disk stays responsive for commits (decision 0345). Passes run
-/// one at a time, in order.
+/// `FlushPace` limits the speed of a pass, so that the disk stays responsive for commits (docs/design/storage.md).
+/// Passes run one at a time, in order.
 package final class PacedFlusher {
     private enum Job {
         case checkpoint(any FlushableReplica)

@@ -8,9 +8,9 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The component that finds lost segments in a log that was recovered without a manifest (decision 0390). It compares
-/// the log's unconfirmed gaps with other replicas, one partition of its shard at a time. Confined to the shard's event
-/// loop.
+/// The component that finds lost segments in a log that was recovered without a manifest (docs/design/storage.md). It
+/// compares the log's unconfirmed gaps with other replicas, one partition of its shard at a time. Confined to the
+/// shard's event loop.
 ///
 /// A follower fetches from its leader. A leader fetches from all other replicas, and confirms the gaps only if none of
 /// these replicas has the records. A lost gap becomes a missing range, which the scrubber then repairs.

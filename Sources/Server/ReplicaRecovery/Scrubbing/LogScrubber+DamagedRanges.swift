@@ -8,7 +8,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// Reports the ranges in `ReplicaHealth.damagedRanges`, and retries their repair until another replica supplies the
-/// records or the log start offset passes them (decision 0221).
+/// records or the log start offset passes them (docs/design/storage.md).
 extension LogScrubber {
     /// The state of the reports and repairs of one partition's damaged ranges.
     struct DamageWatch {

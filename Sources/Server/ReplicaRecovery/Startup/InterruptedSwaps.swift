@@ -5,7 +5,7 @@ internal import Ports
 internal import ServerCore
 internal import Telemetry
 
-/// The startup step for the future logs that have no current log (decision 0024).
+/// The startup step for the future logs that have no current log (docs/design/storage.md).
 struct InterruptedSwaps {
     typealias Contents = [DirectoryID: LogDirectory.Contents]
 

@@ -185,7 +185,7 @@ package final class StartupLogLoader: Sendable {
     }
 
     /// Records the checkpointed or `synced` offsets from `start` on as missing. They are reported as lost if the
-    /// replica becomes the leader (decision 0140).
+    /// replica becomes the leader (docs/design/storage.md).
     private func recordMissingOffsets(
         of name: TopicPartition, from start: Offset, upTo synced: Offset? = nil,
         _ contents: LogDirectory.Contents

@@ -8,7 +8,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// The component that retains a shard's logs when their topic is deleted, and puts them back when the topic is
-/// undeleted (decisions 0154 and 0155).
+/// undeleted (docs/design/replication.md and decision 0154).
 ///
 /// Its decisions depend only on the current metadata image and on the files. After a restart it therefore retains every
 /// log of a deleted topic that it finds, and starts an interrupted restore from the beginning.

@@ -27,8 +27,8 @@ package struct FetchParams: Sendable {
         self.deadline = deadline
     }
 
-    /// The `maxBytes` that a follower with a full disk sends (decision 0053). The leader still returns the whole first
-    /// batch, which the follower uses to test whether it has space again.
+    /// The `maxBytes` that a follower with a full disk sends (docs/design/replication.md). The leader still returns the
+    /// whole first batch, which the follower uses to test whether it has space again.
     static let fullDiskMaxBytes = 1
 
     /// True if the request comes from a follower whose disk is full.

@@ -7,7 +7,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// A limiter that stops the logs of one event loop from exhausting the process's file descriptors. A failure to open a
-/// file would take the log directory offline (decision 0064).
+/// file would take the log directory offline (docs/design/requests.md).
 ///
 /// A log keeps its files open until its next checkpoint. When descriptors are low, the logs close their files and
 /// checkpoint early. If descriptors run out anyway, requests that would open more files fail with a retriable error.

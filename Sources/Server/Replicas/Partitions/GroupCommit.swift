@@ -10,8 +10,8 @@ internal import Telemetry
 /// small commits of a log directory to its journal, and sends one request for the other commits to its flusher. A
 /// partition has at most one commit in flight, and its next commit covers everything that was appended in the meantime.
 ///
-/// A partition never waits here for the sync of another partition (decision 0063). The flusher holds at most one commit
-/// per partition.
+/// A partition never waits here for the sync of another partition (docs/design/storage.md). The flusher holds at most
+/// one commit per partition.
 final class GroupCommit {
     /// The sync state of a partition.
     enum SyncState {

@@ -222,7 +222,8 @@ extension Partition {
         )
     }
 
-    /// Returns true if a broker with less memory than this node can store another producer ID (decision 0160).
+    /// Returns true if a broker with less memory than this node can store another producer ID
+    /// (docs/design/requests.md).
     private func followersAdmitNewProducer() -> Bool {
         let partitions = replicaManager.partitions
         return replicaManager.followerMemory.admitProducer(at: context.loop.now) {
@@ -230,7 +231,7 @@ extension Partition {
         }
     }
 
-    /// Returns a retriable error if a broker has no memory for the state of another producer (decision 0152).
+    /// Returns a retriable error if a broker has no memory for the state of another producer (docs/design/requests.md).
     private func rejectionOfNewProducer() -> ProducePartitionResult? {
         let memory = context.node.memory
         guard

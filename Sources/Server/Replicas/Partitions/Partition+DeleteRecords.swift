@@ -87,7 +87,7 @@ extension Partition {
     }
 
     /// Advances the log start offset to a follower's higher offset, if this leader may have missed a deletion before
-    /// its unclean election (decision 0391).
+    /// its unclean election (docs/design/replication.md).
     ///
     /// A follower's own retention can also be ahead of the leader's retention. The leader therefore deletes only the
     /// records that it had before the unclean election.

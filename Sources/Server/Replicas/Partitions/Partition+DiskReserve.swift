@@ -6,7 +6,7 @@ internal import Records
 internal import Replication
 internal import ServerCore
 
-/// The appends that may use the `DiskReserve` while the log directory is full (decision 0358).
+/// The appends that may use the `DiskReserve` while the log directory is full (docs/design/storage.md).
 extension Partition {
     /// The purpose for which this partition uses the reserve.
     var reservePurpose: DiskReserve.Purpose {

@@ -32,7 +32,8 @@ extension Partition {
             return
         }
         // If a quorum recovery was confirmed without this broker, the leader's retention has resumed. A leader cannot
-        // compare the records below its log start offset, so this broker sets these records aside too (decision 0301).
+        // compare the records below its log start offset, so this broker sets these records aside too
+        // (docs/design/quorum.md).
         let isUnexamined = context.isDeletionHeld && !context.image.deletionHold.coversAllNodes
         let keepsPrefix = !isUnexamined || point > leaderStart
         let target = truncationTarget(removingFrom: keepsPrefix ? point : log.logStartOffset)

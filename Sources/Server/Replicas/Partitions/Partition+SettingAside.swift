@@ -6,7 +6,8 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// Sets aside the records that a follower removes from its log, unless they are certainly uncommitted (decision 0143).
+/// Sets aside the records that a follower removes from its log, unless they are certainly uncommitted
+/// (docs/design/replication.md).
 ///
 /// The copy runs on the directory's background thread. In the meantime the follower does not fetch, and its log is
 /// unchanged, so the replica can still become leader with all of its records.
@@ -199,7 +200,7 @@ extension Partition {
     }
 
     /// Reports the records that were missing at startup as lost if this replica leads without them. A follower fetches
-    /// the records again (decision 0140).
+    /// the records again (docs/design/storage.md).
     private func reportMissingRecords(isLeader: Bool) {
         // A partition in its first leader epoch belongs to a new topic with the same name.
         guard let offsets = context.node.setAside.takeMissingOffsets(of: name), isLeader,

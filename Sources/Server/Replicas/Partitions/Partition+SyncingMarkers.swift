@@ -3,7 +3,7 @@ internal import Model
 internal import ServerCore
 
 /// The rule that a transaction marker is as durable as the transaction coordinator's log, even in a topic with
-/// `flush.before.ack=false` (decision 0494).
+/// `flush.before.ack=false` (docs/design/coordinators.md).
 ///
 /// The coordinator never resends a marker once it has recorded that the transaction is complete. If a power failure
 /// then removed the marker, the transaction would stay open in the partition. It would block `read_committed`

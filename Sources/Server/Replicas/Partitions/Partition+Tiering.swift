@@ -82,8 +82,9 @@ extension Partition {
         }
     }
 
-    /// Requests that the durable log start offset is written to `__remote_log_metadata` (decision 0280).
-    /// Returns false until that write has completed, and true if the partition needs no such write.
+    /// Requests that the durable log start offset is written to `__remote_log_metadata`
+    /// (docs/design/tiered-storage.md). Returns false until that write has completed, and true if the partition needs
+    /// no such write.
     func recordLogStartRemotely() -> Bool {
         replicaManager.remoteLogs?.recordLogStart(of: self) ?? true
     }
@@ -113,7 +114,7 @@ extension Partition {
 
     /// Returns true if the log may end below the end of the remote segments, in which case new records would reuse the
     /// offsets of uploaded records. Such a log is possible after a broker restart and after an unclean election
-    /// (decision 0267).
+    /// (docs/design/tiered-storage.md).
     func needsRemoteEndCheck(toLead state: ReplicaAssignmentState) -> Bool {
         guard settings.tiering != nil, replicaManager.remoteLogs != nil,
             remoteEndCheck != .finished(state.leaderEpoch),
@@ -133,7 +134,7 @@ extension Partition {
         abortTransactionsWithLostMarkers()
     }
 
-    /// Aborts the open transactions of a leader that has only remote records (decision 0297).
+    /// Aborts the open transactions of a leader that has only remote records (docs/design/tiered-storage.md).
     ///
     /// A segment is uploaded only after its transactions have ended. The markers of these transactions were therefore
     /// lost with the local log, and their coordinators will not send the markers again.
@@ -162,7 +163,7 @@ extension Partition {
             offset > log.logEndOffset
         else { return }
         // A follower restarts because its leader no longer has these offsets locally. An elected replica has no proof
-        // that the bucket has its records, so it sets the records aside (decision 0483).
+        // that the bucket has its records, so it sets the records aside (docs/design/tiered-storage.md).
         let removal = removalOfWholeLog(
             restartingAt: offset,
             impact: isWaitingToLead ? .possiblyCommitted : impact(ofRestartingAt: offset))

@@ -7,7 +7,8 @@ internal import ServerCore
 ///
 /// Kafka advances the high watermark during the append if the leader is the only in-sync replica, so a client reads its
 /// own `acks=1` write. Here the high watermark waits for the sync and `acks=1` does not. The barrier closes that gap on
-/// the read path, so that producers do not wait and consumers never see records that are not on disk (decision 0080).
+/// the read path, so that producers do not wait and consumers never see records that are not on disk
+/// (docs/design/replication.md).
 final class ReadBarrier {
     /// The maximum time that a read waits at the barrier. The read is then served from the current high watermark.
     static let waitMax = Duration.seconds(2)

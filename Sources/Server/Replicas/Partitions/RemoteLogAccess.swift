@@ -10,9 +10,10 @@ package import ProducerState
 package protocol RemoteLogAccess: AnyObject {
     /// True if the broker has confirmed that its cluster owns the bucket. Otherwise the topic configs may be outdated
     /// or belong to a copy of the cluster, and a replica must not discard remote records because of these configs
-    /// (decision 0370).
+    /// (docs/design/tiered-storage.md).
     var ownsBucket: Bool { get }
-    /// Called before the reads of one fetch. These reads share one limit for their downloads (decision 0465).
+    /// Called before the reads of one fetch. These reads share one limit for their downloads
+    /// (docs/design/tiered-storage.md).
     func beginFetch()
     /// Called after the reads of one fetch. Starts their downloads.
     func endFetch()

@@ -5,7 +5,7 @@ internal import Ports
 internal import Replication
 internal import ServerCore
 
-/// The driver of `SlowReplicaDetector`, which keeps slow disks and links out of the ISRs (decision 0355).
+/// The driver of `SlowReplicaDetector`, which keeps slow disks and links out of the ISRs (docs/design/replication.md).
 extension ReplicaManager {
     /// Includes the partition in the next check if its leader is measuring a latency. Call this method after each event
     /// that can start a replica's round: an append, the leader's own acknowledgement, and a follower's fetch.

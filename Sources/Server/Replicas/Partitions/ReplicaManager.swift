@@ -11,7 +11,7 @@ internal import Telemetry
 /// The replicas that one event loop owns, and the state that their reads and writes share.
 ///
 /// Components that build on the replicas hold the manager strongly. The manager reaches them only through its
-/// listeners, which are unowned (decision 0062): the owner of the manager sets them and keeps them alive.
+/// listeners, which are unowned (docs/design/requests.md): the owner of the manager sets them and keeps them alive.
 package final class ReplicaManager {
     package let context: ShardContext
     let groupCommit: GroupCommit

@@ -69,7 +69,8 @@ package final class TopicSettingsCache {
     }
 
     /// Logs a warning for a tiered topic on a broker without tiered storage. The topic's replicas on this broker ignore
-    /// the local retention and keep their log start offsets, so they can safely become leaders (decision 0089).
+    /// the local retention and keep their log start offsets, so they can safely become leaders
+    /// (docs/design/storage.md).
     private func warnOfTieredStorage(_ topic: Identifier) {
         context.node.log.write(
             .warn, "tieredTopicStoredLocally", peer: topic.text,

@@ -171,8 +171,8 @@ final class ReplicaFetcher {
     }
 
     /// Reports a stalled log directory to the leader by sending one Fetch request although syncs are pending. The
-    /// request repeats offsets that are already durable and uses the full-disk signal (decision 0053), so the leader
-    /// removes the lagging replicas from the ISR at once.
+    /// request repeats offsets that are already durable and uses the full-disk signal (docs/design/replication.md), so
+    /// the leader removes the lagging replicas from the ISR at once.
     func reportStall() {
         isStallReportDue = true
         scheduleFetch()

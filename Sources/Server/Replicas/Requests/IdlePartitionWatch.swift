@@ -6,7 +6,8 @@ internal import Synchronization
 /// fetched all of its records.
 ///
 /// The session's fetches skip the partition until the watch fires, which it does once, on any change. The cost of a
-/// fetch therefore depends on the number of changed partitions and not on the size of the session (decision 0061).
+/// fetch therefore depends on the number of changed partitions and not on the size of the session
+/// (docs/design/replication.md).
 final class IdlePartitionWatch: Sendable {
     let key: FetchKey
     let isFollower: Bool

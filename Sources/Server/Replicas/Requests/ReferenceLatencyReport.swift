@@ -5,8 +5,8 @@ package import ServerCore
 package import Wire
 
 /// A follower's report of the latency of healthy replicas, sent as a tagged field of the Fetch request
-/// (decision 0355). A follower sends the report only to a broker that it has found to be slow in the partitions that
-/// the follower leads. Apache Kafka ignores the field.
+/// (docs/design/replication.md). A follower sends the report only to a broker that it has found to be slow in the
+/// partitions that the follower leads. Apache Kafka ignores the field.
 package struct ReferenceLatencyReport {
     /// The tagged field contains the latency in milliseconds as an int32.
     static let tag: UInt32 = 0x4d55

@@ -7,7 +7,7 @@ package import ServerCore
 package import Wire
 
 /// A follower's report that the syncs of a log directory are slow, sent as a tagged field of the Fetch request
-/// (decision 0355). A follower with a healthy disk sends no report, and Apache Kafka ignores the field.
+/// (docs/design/replication.md). A follower with a healthy disk sends no report, and Apache Kafka ignores the field.
 package struct SlowDiskReport: Equatable {
     static let tag: UInt32 = 0x4d53
     /// The size in bytes of the fixed part of the tagged field: the directory ID, and two int32 latencies in

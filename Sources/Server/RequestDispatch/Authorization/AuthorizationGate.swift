@@ -9,7 +9,7 @@ internal import Wire
 ///
 /// A gate only removes entries from a request and appends their errors to the response. It never removes anything from
 /// a response, and never matches response entries to request entries. A handler that can return resources that the
-/// request did not list checks them itself (decision 0076).
+/// request did not list checks them itself (docs/design/security.md).
 struct AuthorizationGate: Sendable {
     /// Authorizes a request. Returns the scope for the handler, or nil if the gate has already responded.
     let authorize: @Sendable (RequestScope, RequestAuthorizer) throws(DecodeError) -> RequestScope?

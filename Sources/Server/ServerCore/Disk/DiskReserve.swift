@@ -3,8 +3,9 @@ internal import Model
 public import Ports
 internal import Synchronization
 
-/// The `.martlet_reserve` file of a log directory, which reserves disk space for essential writes (decision 0358).
-/// These writes let a node with a full disk stay in the cluster and keep its records readable.
+/// The `.martlet_reserve` file of a log directory, which reserves disk space for essential writes
+/// (docs/design/storage.md). These writes let a node with a full disk stay in the cluster and keep its records
+/// readable.
 ///
 /// The reserve consists of `stepCount` equal *steps*. When an essential write runs out of space, the file shrinks by
 /// one step. Each `Purpose` must leave a part of the reserve to the more important purposes. All other appends on that

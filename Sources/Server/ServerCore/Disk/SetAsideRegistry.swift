@@ -108,12 +108,12 @@ public final class SetAsideRegistry: Sendable {
             .sorted { $0.entry.id < $1.entry.id }
     }
 
-    /// The summary for the health model (decision 0145). The summary has one line of text for each impact that has
-    /// entries: the impact, the number of entries, their bytes and a description of the oldest entries, separated by
-    /// tabs. Lines with the impacts `missing` and `corrupt` describe the records that have not been repaired. The
-    /// descriptions are separated by a comma and a space, and each description starts with its partition and a space.
-    /// A line with the impact `unconfirmed` reports that the deletion hold covers this broker. Its count is the number
-    /// of log directories whose entries may be incomplete, because a scan is pending.
+    /// The summary for the health model (docs/design/replication.md). The summary has one line of text for each impact
+    /// that has entries: the impact, the number of entries, their bytes and a description of the oldest entries,
+    /// separated by tabs. Lines with the impacts `missing` and `corrupt` describe the records that have not been
+    /// repaired. The descriptions are separated by a comma and a space, and each description starts with its partition
+    /// and a space. A line with the impact `unconfirmed` reports that the deletion hold covers this broker. Its count
+    /// is the number of log directories whose entries may be incomplete, because a scan is pending.
     public var summary: String {
         // Count the pending scans first. Otherwise a concurrent scan could make an incomplete list look complete.
         let pendingScans = pendingScanCount

@@ -11,7 +11,7 @@ internal import Telemetry
 /// the remaining settings itself. Safe to read from any loop, but only one change may be applied at a time.
 ///
 /// Listener, TLS and SASL configs are applied together or not at all. If they are invalid, the node logs an error and
-/// keeps the previous ones, and the other configs still apply. See decision 0095.
+/// keeps the previous ones, and the other configs still apply. See docs/design/security.md.
 public final class DynamicBrokerConfig: Sendable {
     private struct State {
         var configs = DynamicConfigs()

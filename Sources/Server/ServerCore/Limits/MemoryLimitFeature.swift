@@ -1,6 +1,6 @@
 public import Metadata
 
-/// The feature with which a broker reports its memory limit in its registration (decision 0152).
+/// The feature with which a broker reports its memory limit in its registration (docs/design/requests.md).
 ///
 /// The highest supported level is the limit of the broker process in MiB. The feature is never finalized, so Apache
 /// Kafka stores it and otherwise ignores it.

@@ -1,4 +1,4 @@
-/// The division of the broker process's memory limit into budgets (decision 0152).
+/// The division of the broker process's memory limit into budgets (docs/design/requests.md).
 ///
 /// Each budget is a fixed fraction of the limit, but never more than its size on a node without a limit. The rest of
 /// the memory is for the metadata, the state of the partitions and groups, and the page cache.
@@ -67,7 +67,8 @@ public struct MemoryPlan: Sendable {
     /// The default size of the kernel's send and receive buffers of a connection, or nil for automatic tuning.
     public var socketBufferBytes: Int? { socketBufferBytesMax ?? (isSmall ? 64 << 10 : nil) }
 
-    /// The largest size of a socket buffer, or nil if the socket buffers are not part of this plan (decision 0160).
+    /// The largest size of a socket buffer, or nil if the socket buffers are not part of this plan
+    /// (docs/design/requests.md).
     public var socketBufferBytesMax: Int? {
         isSmall && chargesSocketBuffers ? max(share(6_144, atMost: 64 << 10), 16 << 10) : nil
     }

@@ -1,7 +1,7 @@
 internal import Synchronization
 
-/// The connections and the request memory that are reserved for other brokers (decision 0153). Safe to use from any
-/// thread.
+/// The connections and the request memory that are reserved for other brokers (docs/design/requests.md). Safe to use
+/// from any thread.
 ///
 /// Clients cannot use up a reserve, so they cannot stop replication. A reserve is bounded, because a client can imitate
 /// a broker in a cluster that has no authorizer.

@@ -3,7 +3,7 @@ public import Wire
 
 /// The node-wide memory budget for responses that clients have not read yet. Safe to use from any thread.
 ///
-/// As usage grows, the node takes these steps (decision 0074):
+/// As usage grows, the node takes these steps (docs/design/requests.md):
 /// 1. From `copyLimit`, fetches send all records from their files instead of copying small record sets.
 /// 2. From `limit`, a connection with unread responses starts no requests, and large responses to read-only
 ///    requests wait. Small responses and fetch responses never wait, so producers, consumers and followers proceed.

@@ -2,8 +2,8 @@ public import Metadata
 public import Model
 internal import Ports
 
-/// The limits that keep a leader from accepting records that a broker with less memory could not replicate (decision
-/// 0160).
+/// The limits that keep a leader from accepting records that a broker with less memory could not replicate
+/// (docs/design/requests.md).
 ///
 /// A follower cannot reject a batch, and the leader cannot measure the follower's memory. The leader therefore applies
 /// the limits of the registered broker with the least memory. Each shard has one instance.

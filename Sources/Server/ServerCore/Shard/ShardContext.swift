@@ -98,7 +98,7 @@ public final class ShardContext {
 
 extension ShardContext {
     /// True if this broker must keep the records that `image` would make it delete, because `image` comes from an
-    /// unconfirmed quorum recovery (decision 0301).
+    /// unconfirmed quorum recovery (docs/design/quorum.md).
     ///
     /// Every deletion that the metadata causes must check this property. While the property is true, retention,
     /// compaction and expiry are suspended. A replica that must remove records to take its assigned role sets those

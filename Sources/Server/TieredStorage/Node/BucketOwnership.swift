@@ -10,8 +10,9 @@ internal import Replicas
 internal import ServerCore
 internal import Synchronization
 
-/// The check that this broker belongs to the cluster that owns the key prefix in the bucket (decision 0370). The
-/// *owner object* names that cluster. The first cluster that uploads a segment creates the owner object.
+/// The check that this broker belongs to the cluster that owns the key prefix in the bucket
+/// (docs/design/tiered-storage.md). The *owner object* names that cluster. The first cluster that uploads a segment
+/// creates the owner object.
 ///
 /// The broker reads the owner object before every upload and deletion, because another cluster may have taken over the
 /// prefix, or an empty store may have replaced the real store after a file system was unmounted.
@@ -82,7 +83,8 @@ final class BucketOwnership: Sendable {
         )
     }
 
-    /// True if this broker is known not to be part of a copy of the cluster, and may delete segments (decision 0411).
+    /// True if this broker is known not to be part of a copy of the cluster, and may delete segments
+    /// (docs/design/tiered-storage.md).
     var isConfirmed: Bool {
         state.withLock { if case .owned(_, let isConfirmed) = $0 { isConfirmed } else { false } }
     }

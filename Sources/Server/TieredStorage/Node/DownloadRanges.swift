@@ -1,4 +1,4 @@
-/// The byte ranges in which a remote segment is downloaded and cached (decision 0373).
+/// The byte ranges in which a remote segment is downloaded and cached (docs/design/tiered-storage.md).
 ///
 /// The size of a range is the smallest size times a power of two, and a range starts at a multiple of its size. A
 /// position therefore lies in only a few possible ranges.

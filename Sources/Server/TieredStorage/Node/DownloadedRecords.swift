@@ -5,7 +5,7 @@ internal import Records
 /// A downloaded range of a remote segment, prepared so that an event loop can send it without reading its bytes.
 ///
 /// The download thread verifies the checksums and copies the range into small buffers. A response then refers to these
-/// buffers instead of keeping the whole download in memory (decision 0282).
+/// buffers instead of keeping the whole download in memory (docs/design/tiered-storage.md).
 struct DownloadedRecords: Sendable {
     private struct Piece: Sendable {
         let positions: Range<Int>

@@ -13,14 +13,15 @@ final class ReadWaiter: Sendable {
     init(_ wake: @escaping @Sendable () -> Void) { self.wake = wake }
 }
 
-/// The manifests, indexes and blocks of records that a broker has downloaded or is downloading (decision 0258).
+/// The manifests, indexes and blocks of records that a broker has downloaded or is downloading
+/// (docs/design/tiered-storage.md).
 ///
 /// A download reserves its memory before it starts, so the cache is also the memory budget of all remote reads. The
 /// least recently used entries are evicted first. A new entry is protected until it has been read, or for
 /// `protectionTime`, so that concurrent readers do not evict each other's blocks before the blocks are used.
 ///
 /// Records are *unread* until a reader has passed their end. Only a waiting reader evicts unread records, and only if
-/// no other entry can be evicted (decision 0373).
+/// no other entry can be evicted.
 final class RemoteReadCache: Sendable {
     enum Part: Hashable, Sendable {
         case manifest
@@ -194,7 +195,8 @@ final class RemoteReadCache: Sendable {
             bytesMax / 2 - unreadBytes(now: now), bytesMax / 4, 64 << 20)
     }
 
-    /// Returns true if a reader may start to download `size` bytes of compressed or encrypted chunks (decision 0412).
+    /// Returns true if a reader may start to download `size` bytes of compressed or encrypted chunks
+    /// (docs/design/tiered-storage.md).
     ///
     /// A chunk cannot be split, so the chunks of a consumer's partitions may not fit into the cache together. The
     /// consumer therefore finishes its cached chunks first. Only a fetch that has found no records, and has waited, may

@@ -53,10 +53,11 @@ public protocol RemoteLogMetadataListener: AnyObject, Sendable {
 /// client of the metadata topic.
 public struct TieredStorageBackend: Sendable {
     let storage: RemoteStorageManager
-    /// The identity of the broker's directory, which differs in every copy of that directory (decision 0411).
+    /// The identity of the broker's directory, which differs in every copy of that directory
+    /// (docs/design/tiered-storage.md).
     let brokerLocation: String
     /// True if each request to the store has a high fixed cost, as with S3. Read-ahead then downloads several blocks
-    /// with one request (decision 0295).
+    /// with one request (docs/design/tiered-storage.md).
     let prefersLargeReads: Bool
     /// The maximum size in bytes of a block of the read cache. The simulator uses a lower value, because simulated
     /// segments are small.

@@ -7,7 +7,8 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// Deletes the remote segments of topics that were deleted and can no longer be undeleted (decision 0259).
+/// Deletes the remote segments of topics that were deleted and can no longer be undeleted
+/// (docs/design/tiered-storage.md).
 ///
 /// Any broker can delete the segments, so the cleanup does not depend on the topic's former leaders. The broker must
 /// have seen the deletion of the topic, or find the topic's ID in `DeletedTieredTopics`. Otherwise the broker keeps the

@@ -20,8 +20,9 @@ struct FinishedReads {
     }
 }
 
-/// The downloads that the remote reads of one fetch have requested on one shard (decision 0465). The reads use only
-/// cached records. After the last read, this object starts as many downloads as the consumer's budget allows.
+/// The downloads that the remote reads of one fetch have requested on one shard (docs/design/tiered-storage.md). The
+/// reads use only cached records. After the last read, this object starts as many downloads as the consumer's budget
+/// allows.
 ///
 /// The *budget* limits the bytes that are downloaded but not delivered yet, over all partitions of the fetch. It is a
 /// small initial amount plus a fixed share of the bytes that these partitions have delivered. Only one download can

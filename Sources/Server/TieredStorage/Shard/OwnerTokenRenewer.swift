@@ -7,15 +7,15 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// The periodic task that confirms the ownership of the prefix and renews the owner token (decision 0370). Confined to
-/// the loop of the first shard.
+/// The periodic task that confirms the ownership of the prefix and renews the owner token
+/// (docs/design/tiered-storage.md). Confined to the loop of the first shard.
 ///
 /// One run adds a token to the cluster metadata, and the next run writes that token to the owner object. The other
 /// brokers have received the token by then.
 ///
 /// Only a confirmed broker, which is known not to be part of a copy of the cluster, renews the token. Any other broker
 /// can only claim the prefix, so a copy never fences a running original. A confirmed broker rejects such claims, and
-/// confirms the other brokers of its own cluster (decision 0411).
+/// confirms the other brokers of its own cluster.
 final class OwnerTokenRenewer {
     /// A token that a run has added to the cluster metadata.
     private struct IssuedToken {

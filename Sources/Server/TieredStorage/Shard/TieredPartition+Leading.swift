@@ -183,7 +183,7 @@ extension TieredPartition {
         return remoteLog().list.segments.filter { $0.lastEpoch <= leaderEpoch }
     }
 
-    /// Announces the deletion of all segments if tiered storage was disabled (decision 0298).
+    /// Announces the deletion of all segments if tiered storage was disabled (docs/design/tiered-storage.md).
     ///
     /// The record that starts a deletion can be committed after tiered storage is enabled again. The announcement is
     /// committed before the leader sends that record, so the replicas keep their local copies of the deleted records.

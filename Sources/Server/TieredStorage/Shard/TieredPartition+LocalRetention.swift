@@ -9,7 +9,7 @@ internal import Replication
 internal import ServerCore
 
 /// The deletion of local segments that are uploaded. A replica first downloads their remote copies, and compares the
-/// copies with the local segments. A full disk is no exception (decisions 0464 and 0482).
+/// copies with the local segments. A full disk is no exception (docs/design/tiered-storage.md).
 extension TieredPartition {
     /// On a disk that is low on space, each pass tries to free the size of the local log divided by this number.
     private static let lowSpaceDivisor: Int64 = 4
@@ -47,7 +47,8 @@ extension TieredPartition {
     }
 
     /// Reads the metadata topic to its end, and then applies the changed local retention. One metadata update can
-    /// disable and enable tiered storage, so the replica may not have read a withdrawal yet (decision 0298).
+    /// disable and enable tiered storage, so the replica may not have read a withdrawal yet
+    /// (docs/design/tiered-storage.md).
     private func reloadMetadata(for tiering: TieringConfiguration) {
         guard reloading.mayStart(at: context.loop.now) else { return }
         reloading.isRunning = true

@@ -10,7 +10,7 @@ internal import Replication
 internal import ServerCore
 internal import Telemetry
 
-/// The recovery of a replica that has lost local data (decision 0267).
+/// The recovery of a replica that has lost local data (docs/design/tiered-storage.md).
 extension TieredPartition {
     /// The delay before a replica that waits to become the leader checks again whether its log has restarted.
     private static let restartCheckDelay = Duration.milliseconds(100)
@@ -43,8 +43,8 @@ extension TieredPartition {
     ///
     /// Recovery cannot know whether a log without a manifest, such as a log of Apache Kafka, is tiered. Recovery
     /// therefore assumes that the offsets between the checkpointed start offset and the first segment are remote. The
-    /// checkpoint of a log that is not tiered can be outdated or missing, and the assumption is then wrong (decision
-    /// 0395).
+    /// checkpoint of a log that is not tiered can be outdated or missing, and the assumption is then wrong
+    /// (docs/design/tiered-storage.md).
     var wasNeverTiered: Bool {
         partition.log.remoteStartOffset != nil && partition.settings.tiering == nil && isLoaded
             && service.metadata[name.key] == nil && service.metadata.loss == nil
@@ -141,7 +141,7 @@ extension TieredPartition {
     }
 
     /// True if the remote log metadata lacks records that a restore has left in the bucket of the source cluster
-    /// (decision 0410).
+    /// (docs/design/backup.md).
     var lacksAttachedSegments: Bool {
         guard isLoaded, service.metadata.loss == nil, let gap = remoteLog().offsetsWithoutMetadata,
             let boundary = restoreBoundary
@@ -162,7 +162,8 @@ extension TieredPartition {
         }.listSegments()
     }
 
-    /// Makes the replica the leader if the bucket has no record at or above the log end offset (decision 0281).
+    /// Makes the replica the leader if the bucket has no record at or above the log end offset
+    /// (docs/design/tiered-storage.md).
     private func leadIfLogReachesBucketEnd() {
         guard checkingBucket.mayStart(at: context.loop.now) else { return }
         checkingBucket.isRunning = true

@@ -7,7 +7,8 @@ internal import RemoteStorage
 internal import Replicas
 internal import ServerCore
 
-/// The verification of remote segments, whose findings are recorded in the remote log metadata (decision 0464).
+/// The verification of remote segments, whose findings are recorded in the remote log metadata
+/// (docs/design/tiered-storage.md).
 extension TieredPartition {
     /// The number of task intervals after which a replica verifies its suspect segments again.
     private static let suspectIntervals = 10

@@ -23,7 +23,7 @@ enum ReadInterruption: Error {
 /// index is not cached, the method starts its download and throws. Only `download` and `readAhead` download records.
 ///
 /// A reader that misses the cache downloads at most one block. Read-ahead downloads up to a group of blocks with one
-/// request. Each download is one cache entry (decisions 0295 and 0373).
+/// request. Each download is one cache entry (docs/design/tiered-storage.md).
 struct CachedSegment {
     /// A cache entry, and the positions that this reader takes from that entry.
     private struct Source {

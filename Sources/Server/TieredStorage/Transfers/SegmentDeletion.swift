@@ -6,7 +6,8 @@ internal import RemoteStorage
 internal import Replicas
 internal import ServerCore
 
-/// One step in the deletion of some remote segments of one partition (decision 0371). Any broker can repeat a step.
+/// One step in the deletion of some remote segments of one partition (docs/design/tiered-storage.md). Any broker can
+/// repeat a step.
 ///
 /// The first step records the start of the deletion, writes the deletion marks, and records the start of the grace
 /// period. The second step follows the grace period. It removes the objects, and records the end of the deletion.

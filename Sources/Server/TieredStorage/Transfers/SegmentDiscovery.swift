@@ -9,8 +9,8 @@ internal import ServerCore
 internal import Telemetry
 
 /// One attempt of an elected replica to find the segments in the bucket that end beyond both its local log and the
-/// remote log metadata, and to index them, that is, to add them to that metadata (decision 0372). Confined to the
-/// partition's loop.
+/// remote log metadata, and to index them, that is, to add them to that metadata (docs/design/tiered-storage.md).
+/// Confined to the partition's loop.
 ///
 /// Such segments exist if the topic was attached to the bucket, or if the log and the metadata have both lost records.
 final class SegmentDiscovery {

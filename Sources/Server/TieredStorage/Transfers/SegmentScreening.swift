@@ -8,7 +8,7 @@ internal import ServerCore
 internal import Telemetry
 
 /// The comparison of unindexed segments with a replica's own records, which keeps the segments of another cluster out
-/// of the index (decision 0483). Confined to the partition's loop.
+/// of the index (docs/design/tiered-storage.md). Confined to the partition's loop.
 ///
 /// A copy of a cluster uses the same offsets and leader epochs as the original, so only the records show which cluster
 /// has uploaded a segment.

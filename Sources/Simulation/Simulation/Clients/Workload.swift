@@ -135,7 +135,7 @@ public final class Workload {
         let wasDiskFull = nodes.contains(where: \.disk.isFull)
         checker.allowDeletion(partition, upTo: offset)
         admin.deleteRecords(of: partition, upTo: offset, on: leader) {
-            // A full disk may store the log start offset only later (decision 0149).
+            // A full disk may store the log start offset only later (docs/design/storage.md).
             guard !wasDiskFull, !nodes.contains(where: \.disk.isFull) else { return }
             checker.recordDeletion(partition, upTo: offset)
             onSuccess()

@@ -3,7 +3,8 @@ internal import Health
 internal import Model
 internal import SimulatedIO
 
-/// The checker that compares the findings of the health model with the actual state of the cluster (decision 0362).
+/// The checker that compares the findings of the health model with the actual state of the cluster
+/// (docs/design/health.md).
 ///
 /// - `Invariant.outagesAreReported`: If clients cannot write or read for `outageMax`, if acknowledged records are
 ///   missing, or if one more failure would stop a quorum of at least three voters, a finding names the cause.

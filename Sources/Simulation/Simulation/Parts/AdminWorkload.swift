@@ -88,7 +88,7 @@ final class AdminWorkload {
     private func drawGuarded() -> Workload { guarded[cluster.randomInt(0...guarded.count - 1)] }
 
     /// Makes a replica lag while `min.insync.replicas` is raised. The leader's metadata is delayed, so it learns of the
-    /// ISR shrink before the new minimum (decision 0027).
+    /// ISR shrink before the new minimum (docs/design/replication.md).
     private func raiseMinISRWhileReplicaLags() {
         let workload = drawGuarded()
         let topic = workload.topic
@@ -111,10 +111,10 @@ final class AdminWorkload {
         }
     }
 
-    /// Lowers `min.insync.replicas` while a partition leader is paused (decision 0027). One of the two followers is
-    /// killed first, so that the leader has uncommitted records. The leader and the other follower are then paused, and
-    /// the killed follower restarts and becomes leader. On resuming, the old leader learns of the new leader and the
-    /// new minimum together.
+    /// Lowers `min.insync.replicas` while a partition leader is paused (docs/design/replication.md). One of the two
+    /// followers is killed first, so that the leader has uncommitted records. The leader and the other follower are
+    /// then paused, and the killed follower restarts and becomes leader. On resuming, the old leader learns of the new
+    /// leader and the new minimum together.
     private func lowerMinISRWhileLeaderIsPaused() {
         let workload = drawGuarded()
         let inSync = cluster.checker.inSync(workload.partitions[0]).map {

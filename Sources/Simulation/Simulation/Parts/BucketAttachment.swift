@@ -4,7 +4,8 @@ internal import Model
 internal import RemoteLogMetadata
 internal import SimulatedIO
 
-/// The check that a new, empty cluster can attach the bucket of a cluster that is lost at any moment (decision 0372).
+/// The check that a new, empty cluster can attach the bucket of a cluster that is lost at any moment
+/// (docs/design/tiered-storage.md).
 ///
 /// The new cluster has its own virtual time and a copy of the bucket, so the original cluster is not affected. This
 /// type sends the requests that `martlet tiered-storage attach` sends.

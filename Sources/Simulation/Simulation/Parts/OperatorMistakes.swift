@@ -3,7 +3,8 @@ internal import Model
 internal import SimulatedIO
 
 /// The part of a swarm run in which a node's disk returns to an earlier state, a disk is cloned, or a second broker
-/// starts with the ID of a running broker (decisions 0138 and 0139). The cluster must have dedicated controllers.
+/// starts with the ID of a running broker (docs/design/replication.md and decision 0138). The cluster must have
+/// dedicated controllers.
 ///
 /// Only one broker is restored at a time, and `min.insync.replicas` is 2, so an intact copy of every acknowledged
 /// record always exists. The intact brokers return before `election.log.comparison.timeout.ms` has passed.

@@ -8,8 +8,8 @@ internal import QuorumRecovery
 internal import SimulatedIO
 
 /// The part of a swarm run in which two of three dedicated controllers are lost, and an operator recovers the quorum
-/// from the third controller (decisions 0148 and 0301). No broker may delete a record until the operator confirms the
-/// recovery.
+/// from the third controller (docs/design/quorum.md and decision 0148). No broker may delete a record until the
+/// operator confirms the recovery.
 final class QuorumRecoveries: SwarmPart {
     private let cluster: SimulatedCluster
     /// The topics whose records the brokers must keep until the recovery is confirmed (`DeletionHold`). These topics

@@ -12,7 +12,8 @@ internal import SimulatedIO
 internal import Wire
 internal import WireMessages
 
-/// The loss of `__remote_log_metadata`, which is the index of the bucket, and the repair of that index (decision 0372).
+/// The loss of `__remote_log_metadata`, which is the index of the bucket, and the repair of that index
+/// (docs/design/tiered-storage.md).
 extension TieredCluster {
     private typealias StoredSegment = (listed: ListedSegment, metadata: RemoteSegmentMetadata)
 

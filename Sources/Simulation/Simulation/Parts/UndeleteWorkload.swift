@@ -2,8 +2,9 @@ internal import Metadata
 internal import Model
 internal import SimulatedIO
 
-/// The part of a swarm run that fills a topic, deletes its first records, deletes the topic and undeletes it (decision
-/// 0155). The undeleted topic must contain exactly the acknowledged records that DeleteRecords did not remove.
+/// The part of a swarm run that fills a topic, deletes its first records, deletes the topic and undeletes it
+/// (docs/design/replication.md). The undeleted topic must contain exactly the acknowledged records that DeleteRecords
+/// did not remove.
 final class UndeleteWorkload: SwarmPart {
     private enum Stage {
         case writing, draining, trimming

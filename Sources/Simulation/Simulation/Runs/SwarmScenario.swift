@@ -2,7 +2,8 @@ internal import LogStorage
 internal import Model
 internal import SimulatedIO
 
-/// The default simulation, which combines the features and faults that its seed has chosen (decision 0351).
+/// The default simulation, which combines the features and faults that its seed has chosen
+/// (docs/design/build-and-tests.md).
 ///
 /// The run starts one `SwarmPart` for each feature, and alternates between injecting and healing faults. It then heals
 /// all faults, lets each part verify its results, and compares the records that each replica serves as leader.

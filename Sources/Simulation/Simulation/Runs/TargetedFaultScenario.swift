@@ -103,7 +103,7 @@ public final class TargetedFaultScenario {
     // MARK: Sequences
 
     /// Fails the directory of a replica while the ISR has its minimum size, so that the replica becomes an eligible
-    /// leader. The replica must keep its directory when it leaves the ELR again (decision 0023).
+    /// leader. The replica must keep its directory when it leaves the ELR again (docs/design/storage.md).
     private func failDirectoryOfEligibleReplica() {
         var replicas = inSync
         let victim = replicas.remove(at: cluster.randomInt(0...2))
@@ -130,7 +130,7 @@ public final class TargetedFaultScenario {
     }
 
     /// Replaces a paused leader that has uncommitted records, and then lowers `min.insync.replicas`. The old leader
-    /// learns of both changes in one metadata update, and must not commit its records (decision 0027).
+    /// learns of both changes in one metadata update, and must not commit its records (docs/design/replication.md).
     private func lowerMinISRWhileLeaderIsReplaced() {
         var replicas = inSync
         let successor = replicas.remove(at: cluster.randomInt(0...1))
@@ -193,7 +193,7 @@ public final class TargetedFaultScenario {
     }
 
     /// Makes the recovery point checkpoint fail while the log grows, and then kills the brokers. Compaction must stay
-    /// below the recovery point in the file (decision 0020).
+    /// below the recovery point in the file (docs/design/storage.md).
     private func compactWhileCheckpointsFail() {
         advance(milliseconds: 1_000...2_000)
         let brokers = inSync
@@ -211,8 +211,8 @@ public final class TargetedFaultScenario {
         }
     }
 
-    /// Flips a bit in the leader's log and reads the batch before the scrubber finds it (decision 0031). After the
-    /// repair, the same broker leads again, so the final read must get the batch from that broker (decision 0030).
+    /// Flips a bit in the leader's log and reads the batch before the scrubber finds it (docs/design/storage.md). After
+    /// the repair, the same broker leads again, so the final read must get the batch from that broker.
     private func readCorruptBatchOfLeader() {
         let (leader, checker) = (inSync[2], cluster.checker)
         advance(milliseconds: 1_500...2_500)

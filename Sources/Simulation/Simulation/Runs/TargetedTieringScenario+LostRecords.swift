@@ -27,9 +27,9 @@ extension TargetedTieringScenario {
     }
 
     /// Disables tiered storage and enables it again while appends to the metadata topic are retried, and while one
-    /// replica is down. The replicas must keep the local records of the segments that the leader deletes (decision
-    /// 0298). The first round delays the withdrawal of the segments, and the other rounds delay their deletion. In the
-    /// last round, the replica is paused instead of killed.
+    /// replica is down. The replicas must keep the local records of the segments that the leader deletes
+    /// (docs/design/tiered-storage.md). The first round delays the withdrawal of the segments, and the other rounds
+    /// delay their deletion. In the last round, the replica is paused instead of killed.
     func enableDuringDeletion() {
         let (replicas, outsider) = moveReplicasOffOneBroker()
         let (admin, metadataTopic) = (workload.admin, Identifier.remoteLogMetadataTopic)
@@ -81,7 +81,7 @@ extension TargetedTieringScenario {
     }
 
     /// Restarts all replicas with a topic that has neither tiered storage nor `remote.log.delete.on.disable`, as a
-    /// restore of old cluster metadata does. The replicas must keep the remote records (decision 0298).
+    /// restore of old cluster metadata does. The replicas must keep the remote records (docs/design/tiered-storage.md).
     func loseTieringConfigs() {
         let (replicas, outsider) = moveReplicasOffOneBroker()
         waitUntilAllIsRemote()
@@ -99,7 +99,7 @@ extension TargetedTieringScenario {
     }
 
     /// Elects a replica with an empty disk while the last remote segment ends inside an aborted transaction. The next
-    /// commit of the same transactional ID must not commit the aborted record (decision 0297).
+    /// commit of the same transactional ID must not commit the aborted record (docs/design/tiered-storage.md).
     func loseAbortMarker() {
         let recordEnd = abandonTransaction(length: .minutes(10))
         cluster.waitUntil("the transaction has timed out, and its record is only in the bucket") {

@@ -152,7 +152,7 @@ extension TargetedTieringScenario {
     }
 
     /// Deletes the metadata topic and restarts all brokers. The brokers must neither upload nor delete segments until a
-    /// DeleteRecords request has removed the offsets whose metadata is lost (decision 0267).
+    /// DeleteRecords request has removed the offsets whose metadata is lost (docs/design/tiered-storage.md).
     func deleteMetadataTopic() {
         waitUntilAllIsRemote()
         let lostEnd = committedEnd
@@ -279,7 +279,7 @@ extension TargetedTieringScenario {
 
     /// Aborts a transaction whose record is only in the bucket and whose abort marker is in the local log. All replicas
     /// then lose their producer snapshots and transaction indexes, which are the only local files that describe the
-    /// transaction (decision 0267).
+    /// transaction (docs/design/tiered-storage.md).
     func loseSnapshots() {
         let recordEnd = abandonTransaction(length: .seconds(9))
         let successor = tiered.makeTransactionalProducer(

@@ -1,7 +1,7 @@
 internal import Model
 
 /// The number of partition leaderships that each broker has gained in one controller operation. The controller uses
-/// these counts to spread the partitions of a failed broker evenly over the other brokers (decision 0356).
+/// these counts to spread the partitions of a failed broker evenly over the other brokers (docs/design/replication.md).
 struct LeaderSpread {
     private var gained: [BrokerID: Int] = [:]
 

@@ -130,7 +130,7 @@ extension MetadataDraft {
 
 extension BrokerRegistration {
     /// Returns whether the directory of the broker's replica is missing from its registration. An offline directory is
-    /// not missing, because it may return with its data (decision 0023).
+    /// not missing, because it may return with its data (docs/design/storage.md).
     func lacksDirectory(of partition: PartitionImage) -> Bool {
         guard let directory = partition.directory(on: id) else { return false }
         guard directory != .unassigned, directory != .migrating else { return false }

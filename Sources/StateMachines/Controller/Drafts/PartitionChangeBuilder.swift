@@ -133,7 +133,8 @@ extension PartitionChangeBuilder {
         removing = []
     }
 
-    /// Excludes the unreachable brokers from the election if a reachable ISR member can lead (decision 0150).
+    /// Excludes the unreachable brokers from the election if a reachable ISR member can lead
+    /// (docs/design/replication.md).
     private mutating func avoidUnreachableBrokers() {
         guard !unreachable.isEmpty else { return }
         let reachable = acceptable.filter { !unreachable.contains($0) }

@@ -8,7 +8,7 @@ public enum PeerReachability: Int8, Sendable {
     case unreachable = 2
 }
 
-/// The active controller's record of which brokers can connect to which other brokers (decision 0150).
+/// The active controller's record of which brokers can connect to which other brokers (docs/design/replication.md).
 ///
 /// Each broker probes a few other brokers and reports the results in its heartbeats. A broker is unreachable if a
 /// majority of the brokers that probe it cannot connect. The report of a broker that reaches no other broker is

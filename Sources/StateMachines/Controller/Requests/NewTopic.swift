@@ -15,7 +15,7 @@ public struct NewTopic: Sendable {
     /// The topic config overrides. A nil value is rejected with INVALID_CONFIG.
     public var configs: [(name: String, value: String?)]
     /// The topic ID and the initial leader epoch of a topic that is created from existing segments in a bucket
-    /// (decision 0372), or nil for a topic that gets a new ID.
+    /// (docs/design/tiered-storage.md), or nil for a topic that gets a new ID.
     public var attachment: (id: TopicID, leaderEpoch: LeaderEpoch)?
 
     public init(

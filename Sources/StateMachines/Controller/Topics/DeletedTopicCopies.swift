@@ -3,7 +3,7 @@ internal import Metadata
 internal import Model
 
 /// The copies of a deleted topic that its replicas have reported, and the choice of the copy that leads after an
-/// undeletion (decision 0155).
+/// undeletion (docs/design/replication.md).
 struct DeletedTopicCopies {
     typealias Copy = DeletedTopicReport.PartitionCopy
 

@@ -10,7 +10,7 @@ struct BrokenLink {
     }
 }
 
-/// The checks of the connections between the nodes (decision 0458).
+/// The checks of the connections between the nodes (docs/design/health.md).
 extension ClusterObservations {
     /// The uptime below which failed probes to a node are ignored, because they may have failed before it started.
     private static let probedUptimeMin = Duration.seconds(10)

@@ -195,8 +195,8 @@ extension ClusterObservations {
 
     // MARK: Agreement
 
-    /// Reports servers that disagree about the cluster (decision 0151). One server's response cannot show that another
-    /// server belongs to a different cluster, follows a different controller, or has a different metadata log.
+    /// Reports servers that disagree about the cluster (docs/design/health.md). One server's response cannot show that
+    /// another server belongs to a different cluster, follows a different controller, or has a different metadata log.
     var agreementFindings: [HealthFinding] {
         let members = servers.filter { $0.clusterID == clusterID }
         return [

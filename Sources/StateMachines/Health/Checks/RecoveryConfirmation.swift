@@ -1,7 +1,7 @@
 package import Model
 
 /// The brokers that wait for an operator to confirm a quorum recovery, and the records that the operator must consider
-/// first (decision 0301).
+/// first (docs/design/quorum.md).
 package struct RecoveryConfirmation: Sendable {
     /// The brokers that have reported that the deletion hold covers them.
     package private(set) var examined: Set<BrokerID> = []

@@ -10,7 +10,7 @@ package struct StopObstacle: Hashable, Sendable {
 }
 
 /// The rules that decide whether a node can be stopped without making the quorum or a partition unavailable
-/// (decision 0505). `martlet safe-to-stop`, `martlet migrate` and the readiness probe all use these rules.
+/// (docs/design/health.md). `martlet safe-to-stop`, `martlet migrate` and the readiness probe all use these rules.
 ///
 /// The rules count only nodes that are known to be running. The ISR and the quorum still list a node for some seconds
 /// after it was killed, so membership alone is not enough.

@@ -63,8 +63,8 @@ public struct HealthFinding: Hashable, Sendable {
 
     /// Creates a finding about a part of the cluster whose state is unknown, for example because a request timed out.
     ///
-    /// An unknown state does not show that anything has failed (decision 0504). The finding is therefore never an
-    /// error, causes at most the verdict `unverified`, and omits every remedy that discards data.
+    /// An unknown state does not show that anything has failed (docs/design/health.md). The finding is therefore never
+    /// an error, causes at most the verdict `unverified`, and omits every remedy that discards data.
     init(unverified check: HealthCheck, _ problem: String, reason: String, remedies: [Remedy]) {
         self.init(unverifiedID: check.rawValue, problem, reason: reason, remedies: remedies)
     }

@@ -1,4 +1,4 @@
-/// The conclusion that an observer may draw from a failed connection or request (decision 0504).
+/// The conclusion that an observer may draw from a failed connection or request (docs/design/health.md).
 ///
 /// The nodes relay their failures as text, so this type classifies the text of a failure.
 package enum FailureEvidence: Hashable, Sendable {

@@ -2,7 +2,7 @@ package import InternalRecords
 package import Model
 package import TextFormats
 
-/// A cluster mirror, as one broker of the destination observes it (decision 0440).
+/// A cluster mirror, as one broker of the destination observes it (docs/design/health.md).
 ///
 /// Every broker knows the mirror's name and its coordinator from the metadata. Only the coordinator adds the progress.
 ///

@@ -5,7 +5,8 @@ package import Model
 package struct NodeObservations: Hashable, Sendable {
     /// The tagged field that requests the observations, and that carries them as JSON in the response.
     package static let tag: UInt32 = 0x4d79
-    /// The tagged field with which a broker relays the observations of the dedicated controllers (decision 0405).
+    /// The tagged field with which a broker relays the observations of the dedicated controllers
+    /// (docs/design/health.md).
     package static let controllersTag: UInt32 = 0x4d7a
     /// The client ID of a node's own console, which connects to that node without using its advertised address.
     package static let localConsoleClientID: Identifier = "martlet-node-console"
@@ -29,7 +30,7 @@ package struct NodeObservations: Hashable, Sendable {
         }
     }
 
-    /// A disk or a link that delays the replication of partitions that this node leads (decision 0355).
+    /// A disk or a link that delays the replication of partitions that this node leads (docs/design/replication.md).
     package struct SlowReplica: Hashable, Sendable {
         package let broker: BrokerID
         /// The log directory whose disk is slow, or nil if the network link to the broker is slow.
@@ -174,7 +175,8 @@ package struct FailingService: Hashable, Sendable {
     package let cause: String
 }
 
-/// A node's summary of its set-aside, lost, missing or corrupt records that have the same impact (decision 0145).
+/// A node's summary of its set-aside, lost, missing or corrupt records that have the same impact
+/// (docs/design/replication.md).
 package struct SetAsideSummary: Hashable, Sendable {
     /// `committed`, `possibly-committed`, `no-loss`, `lost`, `missing`, `corrupt` or `unconfirmed`.
     package let impact: String
@@ -209,6 +211,6 @@ package struct SetAsideSummary: Hashable, Sendable {
     }
 
     /// True for the line with which a broker reports that its deletions are suspended until a quorum recovery is
-    /// confirmed (decision 0301). In that line, `entries` is the number of log directories with a pending scan.
+    /// confirmed (docs/design/quorum.md). In that line, `entries` is the number of log directories with a pending scan.
     var reportsDeletionHold: Bool { impact == "unconfirmed" }
 }

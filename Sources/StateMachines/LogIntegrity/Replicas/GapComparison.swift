@@ -3,7 +3,7 @@ public import Model
 internal import Records
 
 /// A comparison of a log's unconfirmed offset gaps with another replica's batches. It finds a gap that compaction
-/// cannot explain, so that a segment must have been lost there (decision 0390).
+/// cannot explain, so that a segment must have been lost there (docs/design/storage.md).
 ///
 /// Replicas compact independently, so a record that only the other replica has is not yet evidence of a loss. However,
 /// compaction removes a committed value only if a later record has the same key. The comparison therefore collects the

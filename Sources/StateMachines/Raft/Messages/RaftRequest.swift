@@ -87,8 +87,8 @@ public enum RaftRequest: Equatable, Sendable {
         public let highWatermark: Offset?
         public let maxWait: Duration
         public let maxBytes: Int
-        /// The checksum of the first batch of the follower's log, if that batch is committed (decision 0147). The
-        /// driver sets and compares the checksum. Apache Kafka does not send it.
+        /// The checksum of the first batch of the follower's log, if that batch is committed (docs/design/quorum.md).
+        /// The driver sets and compares the checksum. Apache Kafka does not send it.
         public var logOrigin: UInt32?
 
         public init(

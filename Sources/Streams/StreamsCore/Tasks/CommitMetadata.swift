@@ -6,7 +6,7 @@ package struct CommitMetadata: Hashable, Sendable {
     package var partitionTime: Int64
     package var processorMetadata: [String: Int64]
     /// The ID of the topic to which the offset refers, or nil if it is unknown. The ID is encoded after Kafka's fields,
-    /// where Kafka Streams ignores it (decision 0238).
+    /// where Kafka Streams ignores it (docs/design/streams.md).
     package var topicID: String?
 
     package init(

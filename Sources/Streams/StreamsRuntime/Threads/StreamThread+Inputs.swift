@@ -6,7 +6,7 @@ internal import StreamsCore
 /// The methods with which a thread follows changes of its input topics.
 ///
 /// The input partitions and their topic IDs are fixed while a task is open. When they change, the thread commits the
-/// task and opens it again (decision 0238).
+/// task and opens it again (docs/design/streams.md).
 extension StreamThread {
     /// The longest time between two commits of a thread that reads topics which the group's topology lacks.
     private static let offsetRenewalInterval = Duration.seconds(600)

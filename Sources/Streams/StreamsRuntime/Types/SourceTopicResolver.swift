@@ -1,6 +1,6 @@
 package import StreamsCore
 
-/// The sans-I/O rules that resolve source patterns to topics (decision 0238).
+/// The sans-I/O rules that resolve source patterns to topics (docs/design/streams.md).
 ///
 /// The topology of a streams group can neither contain patterns nor change while the group has members. The group
 /// therefore knows only the *declared* topics, which determine the number of tasks. The tasks also read every other

@@ -4,8 +4,8 @@ internal import Metadata
 internal import Model
 internal import ToolKit
 
-/// The `confirm-recovery` subcommand, which lets the brokers delete records again after a quorum recovery (decision
-/// 0301).
+/// The `confirm-recovery` subcommand, which lets the brokers delete records again after a quorum recovery
+/// (docs/design/quorum.md).
 extension MetadataQuorumCommand {
     static func confirmRecovery(
         _ arguments: Arguments, on host: ToolContext

@@ -6,7 +6,8 @@ internal import RemoteStorage
 internal import TieredBucket
 internal import ToolKit
 
-/// The step of a take-over that protects this cluster's records from the segments of the former owner (decision 0466).
+/// The step of a take-over that protects this cluster's records from the segments of the former owner
+/// (docs/design/tiered-storage.md).
 ///
 /// Two clusters that continue the same state of a bucket can use the same offsets and leader epochs for different
 /// records. A restarted leader would mistake the other cluster's segments for its own lost uploads.

@@ -9,7 +9,7 @@ internal import RemoteStorage
 internal import TieredBucket
 internal import ToolKit
 
-/// The repair of `__remote_log_metadata` from the manifests in the bucket (decision 0372).
+/// The repair of `__remote_log_metadata` from the manifests in the bucket (docs/design/tiered-storage.md).
 struct IndexRepair {
     let admin: Admin
     let client: ClientConfiguration

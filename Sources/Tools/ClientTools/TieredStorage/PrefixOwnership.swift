@@ -8,7 +8,7 @@ internal import RemoteStorage
 internal import TieredBucket
 internal import ToolKit
 
-/// A tool's view of the owner of a bucket's prefix (decision 0370).
+/// A tool's view of the owner of a bucket's prefix (docs/design/tiered-storage.md).
 struct PrefixOwnership {
     /// The time within which a write of the owner object by the former owner is expected to reach the store.
     private static let settlingTime = Duration.seconds(2)

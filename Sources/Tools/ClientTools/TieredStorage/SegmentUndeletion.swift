@@ -9,7 +9,8 @@ internal import Synchronization
 internal import TieredBucket
 internal import ToolKit
 
-/// The copying of deleted segments, which are still in their grace period, to the keys of a new topic (decision 0371).
+/// The copying of deleted segments, which are still in their grace period, to the keys of a new topic
+/// (docs/design/tiered-storage.md).
 struct SegmentUndeletion {
     /// The content of an upload that is downloaded from another key.
     private final class DownloadedContent: ObjectContent {

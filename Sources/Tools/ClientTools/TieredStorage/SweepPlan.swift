@@ -3,7 +3,7 @@ internal import Ports
 internal import RemoteLogMetadata
 internal import RemoteStorage
 
-/// The classification of a bucket's objects by `martlet sweep` (decision 0266).
+/// The classification of a bucket's objects by `martlet sweep` (docs/design/tiered-storage.md).
 ///
 /// The tool treats an object as orphaned only if the object's segment appears in this cluster's metadata, so the
 /// objects of another cluster are never deleted. A broker commits a segment's first metadata record before it uploads

@@ -6,7 +6,7 @@ internal import RemoteStorage
 internal import TieredBucket
 package import ToolKit
 
-/// The `martlet tiered-storage` tool, which recovers tiered topics from their bucket (decisions 0370 to 0372).
+/// The `martlet tiered-storage` tool, which recovers tiered topics from their bucket (docs/design/tiered-storage.md).
 package enum TieredStorageCommand: Tool {
     package static let name = "tiered-storage"
     package static let summary =

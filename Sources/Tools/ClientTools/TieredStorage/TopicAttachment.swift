@@ -8,8 +8,8 @@ internal import ToolKit
 internal import Wire
 internal import WireMessages
 
-/// The creation of a topic that continues its segments in a bucket (decision 0372). The partitions' leaders index the
-/// segments themselves.
+/// The creation of a topic that continues its segments in a bucket (docs/design/tiered-storage.md). The partitions'
+/// leaders index the segments themselves.
 struct TopicAttachment {
     /// The distance between the last leader epoch in the bucket and the topic's first epoch. The distance is large so
     /// that a former owner that is still running does not reach the epochs of this cluster's records.

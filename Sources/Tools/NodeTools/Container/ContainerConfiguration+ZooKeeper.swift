@@ -35,7 +35,8 @@ extension ContainerConfiguration {
         }
     }
 
-    /// Prepares a broker that is configured for ZooKeeper to run as a single-node KRaft cluster (decision 71).
+    /// Prepares a broker that is configured for ZooKeeper to run as a single-node KRaft cluster
+    /// (docs/design/tools-and-console.md).
     mutating func replaceZooKeeper() throws(ToolFailure) {
         guard let connect = properties["zookeeper.connect"] else { return }
         if Self.zooKeeperAuthorizers.contains(properties["authorizer.class.name"] ?? "") {

@@ -3,7 +3,8 @@ internal import Model
 internal import TextFormats
 internal import ToolKit
 
-/// The configuration of a node in a container, derived from environment variables and mounted files (decision 70).
+/// The configuration of a node in a container, derived from environment variables and mounted files
+/// (docs/design/tools-and-console.md).
 ///
 /// Variables take precedence over a mounted `server.properties`. Without a mounted file, every key that no variable
 /// sets gets a default with which a single node starts. Unlike in Apache's image, one variable does not remove the

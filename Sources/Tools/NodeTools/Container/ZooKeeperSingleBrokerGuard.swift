@@ -5,7 +5,7 @@ internal import Ports
 internal import Settings
 internal import ToolKit
 
-/// A startup check that a broker is the only broker of its ZooKeeper ensemble (decision 71).
+/// A startup check that a broker is the only broker of its ZooKeeper ensemble (docs/design/tools-and-console.md).
 ///
 /// A container cannot see the other services of its compose file. Brokers that Kafka would have joined into one cluster
 /// share a ZooKeeper, however. The first broker creates a znode there, and every other broker finds it and exits.

@@ -6,7 +6,7 @@ internal import Ports
 internal import ToolKit
 
 /// The `storage accept-loss` command, which accepts the permanent loss of the missing and corrupt records of one
-/// replica on a stopped node, so that consumers can read past those records (decision 0221).
+/// replica on a stopped node, so that consumers can read past those records (docs/design/storage.md).
 struct AcceptLossCommand {
     /// The flags of the `storage` tool that only this command accepts.
     static let flags = [

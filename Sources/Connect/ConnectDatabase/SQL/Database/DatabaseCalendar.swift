@@ -3,7 +3,7 @@ internal import TextFormats
 internal import TimeFormats
 
 /// A converter between the dates and times that a database displays and the UTC instants that Connect stores. It
-/// follows Java's `GregorianCalendar`, which the JDBC drivers use (decision 0183).
+/// follows Java's `GregorianCalendar`, which the JDBC drivers use (docs/design/connect.md).
 struct DatabaseCalendar {
     /// The millisecond values by which the JDBC driver represents PostgreSQL's timestamps `infinity` and `-infinity`.
     static let infinity: (positive: Int64, negative: Int64) = (

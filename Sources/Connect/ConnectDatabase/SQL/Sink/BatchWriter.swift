@@ -1,7 +1,8 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// A writer of one batch, which skips a rejected record only if the rejection belongs to that record (decision 0435).
+/// A writer of one batch, which skips a rejected record only if the rejection belongs to that record
+/// (docs/design/connect.md).
 ///
 /// A rejection that may come from the table needs a *control record*: a later record of the batch that the same table
 /// accepts. The writer stops at a rejected record that has no control record.

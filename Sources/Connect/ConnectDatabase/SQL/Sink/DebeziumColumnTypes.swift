@@ -1,8 +1,8 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The column types that Debezium's JDBC sink creates, where they differ from the types of Confluent's sink. Decision
-/// 0248 lists the types of Debezium's sink that are not reproduced.
+/// The column types that Debezium's JDBC sink creates, where they differ from the types of Confluent's sink.
+/// docs/connectors/sql.md lists the types of Debezium's sink that are not reproduced.
 enum DebeziumColumnTypes {
     typealias ColumnType = (sql: String, kind: SQLColumn.Kind)
 

@@ -1,7 +1,8 @@
 internal import ConnectAPI
 internal import SQLClient
 
-/// The methods with which the sink decides whether a rejection belongs to a record or to its table (decision 0435).
+/// The methods with which the sink decides whether a rejection belongs to a record or to its table
+/// (docs/design/connect.md).
 extension TableWriter {
     /// The table of a record, and the kind of statement that applies the record.
     struct Target: Hashable {

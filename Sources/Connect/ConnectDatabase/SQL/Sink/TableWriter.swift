@@ -84,7 +84,7 @@ final class TableWriter {
         return batch.count
     }
 
-    /// Writes a row that has placeholders for unchanged values (decision 0133).
+    /// Writes a row that has placeholders for unchanged values (docs/design/capture.md).
     private func writeRowWithPlaceholders(_ row: WritePlan.Row, of plan: WritePlan) throws {
         let updated = try execute(plan.updateStatement(row.values, except: row.unchanged), of: plan)
         guard updated == 0, plan.operation == .upsert else { return }

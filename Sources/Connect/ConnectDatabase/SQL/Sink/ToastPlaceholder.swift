@@ -3,7 +3,8 @@ package import ConnectAPI
 internal import SQLClient
 internal import TextFormats
 
-/// The value with which a change event marks a large (TOAST) column that an update did not change (decision 0133).
+/// The value with which a change event marks a large (TOAST) column that an update did not change
+/// (docs/design/capture.md).
 package struct ToastPlaceholder {
     static let defaultText = "__debezium_unavailable_value"
     /// The UUID that Debezium derives from `defaultText`, and uses as the placeholder in an array of UUIDs.

@@ -2,7 +2,7 @@ internal import ConnectAPI
 internal import SQLClient
 
 /// A converter from the rows of one query result to Connect structs. The schemas and values are those of Confluent's
-/// JDBC source, except where that connector fails or changes a value (decision 0183).
+/// JDBC source, except where that connector fails or changes a value (docs/design/connect.md).
 struct RowConverter {
     private typealias Keys = SourceSettings
 

@@ -4,7 +4,7 @@ internal import Parquet
 internal import SchemaFormats
 
 /// The conversion of Connect values to Parquet rows. As in Confluent's sink, a value is first converted to Avro, so the
-/// columns have the same names and types in both sinks (decision 0215).
+/// columns have the same names and types in both sinks (docs/design/connect.md).
 final class ParquetRecordEncoder {
     /// The Connect, Avro and Parquet schemas of a file. The Connect schema is not optional, as a row cannot be null.
     private struct FileSchemas {

@@ -34,7 +34,7 @@ final class PartitionWriter {
         var (recordCount, byteCount) = (0, 0)
         /// The schemas of the batch's objects, in the order of their first records.
         var schemas: [Schema?] = []
-        /// The number of records that do not count towards `flush.size` (decision 0377).
+        /// The number of records that do not count towards `flush.size` (docs/design/connect.md).
         var uncountedRecords = 0
         var isClosing = false
         /// The incomplete objects in creation order, and their indexes.
@@ -161,7 +161,7 @@ final class PartitionWriter {
 
     /// Starts the upload of an object. The new object may replace an existing object only if this sink has written that
     /// object starting with the same record. If any other object has the usual key, the new object's key includes the
-    /// record's fingerprint (decision 0416).
+    /// record's fingerprint (docs/design/connect.md).
     private func openObject(startingWith first: SinkRecord, in directory: String)
         throws(ConnectError) -> ObjectUpload
     {

@@ -4,7 +4,7 @@ internal import Model
 internal import Platform
 internal import WireMessages
 
-/// The state of every unfenced broker, as the console observed it by sending a request (decision 0151).
+/// The state of every unfenced broker, as the console observed it by sending a request (docs/design/health.md).
 struct BrokerObservations: Sendable {
     enum State: String, Sendable {
         /// The broker responds and reports no problem.
@@ -13,7 +13,7 @@ struct BrokerObservations: Sendable {
         case notReady = "not-ready"
         /// The metadata lists the broker as running, but the console's request fails or reaches another server.
         case unreachable
-        /// The console's request has timed out, which does not show that the broker has failed (decision 0504).
+        /// The console's request has timed out, which does not show that the broker has failed (docs/design/health.md).
         case unverified
         case down
     }

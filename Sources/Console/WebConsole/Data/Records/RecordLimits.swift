@@ -1,4 +1,4 @@
-/// The limits on the memory that reading, decoding and exporting records may use (decision 0174).
+/// The limits on the memory that reading, decoding and exporting records may use (docs/design/tools-and-console.md).
 ///
 /// The limits have their full size in a process that may use 512 MiB. If the process has a smaller memory limit, the
 /// limits shrink in proportion.

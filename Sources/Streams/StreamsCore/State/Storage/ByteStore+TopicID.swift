@@ -1,4 +1,5 @@
-// The compiler specializes generics only if Model is a public import, which needs `@usableFromInline` (decision 0112).
+// The compiler specializes generics only if Model is a public import, which needs `@usableFromInline`
+// (docs/design/streams.md).
 public import Model
 
 extension ByteStore {
