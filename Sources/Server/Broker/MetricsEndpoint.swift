@@ -55,6 +55,7 @@ struct MetricsEndpoint: Sendable {
 
     /// Responds to a scrape. Call this method on the loop of the collectors.
     func respond(to request: HTTPRequest, _ send: @escaping (HTTPResponse) -> Void) {
+        node.health.scrapedAt = node.httpLoop.now
         let omission = reasonToOmitNames(for: request)
         let collector = omission == nil ? collectors.withNames : collectors.withoutNames
         collector.take().scrape { page in

@@ -45,7 +45,9 @@ def words_in(swift):
 
 def printed_commands():
     """Returns the fixed words of the command and of the action of each remedy that has a command."""
-    text = "".join(path.read_text() for path in sorted(TABLE.parent.glob("Remedy+*.swift")))
+    # test_production_checklist.py runs every command that the production checklist prints.
+    paths = set(TABLE.parent.glob("Remedy+*.swift")) - {TABLE.with_name("Remedy+Production.swift")}
+    text = "".join(path.read_text() for path in sorted(paths))
     remedies = []
     for declaration in re.split(r"\n    (?:package |private )?static ", re.sub(r"(?m)^ *//.*\n", "", text)):
         action, has_command, command = declaration.partition("run:")

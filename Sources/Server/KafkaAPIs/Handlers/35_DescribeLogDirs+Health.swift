@@ -130,6 +130,7 @@ extension NodeObservations {
                 listener: name, expiresAt: expiry, validFrom: tls.validFrom, lifetime: tls.lifetime)
         }
         advertisedAddressFailure = node.health.advertisedAddressFailure
+        scrapeAge = node.health.scrapedAt.map { max(loop.now - $0, .zero) }
         logBytes = shards.reduce(0) { $0 + $1.logBytes }
         tieredPartitions = shards.flatMap(\.tieredPartitions).sorted { $0.partition < $1.partition }
         (mirrors, fencedTopics) = (shards.flatMap(\.mirrors), shards.flatMap(\.fencedTopics))

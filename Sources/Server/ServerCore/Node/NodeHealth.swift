@@ -38,6 +38,7 @@ public final class NodeHealth: Sendable {
         var unusableLogs: [Int: [String]] = [:]
         var ownAddressFailure: String?
         var hasServedClient = false
+        var scrapedAt: Instant?
         var unreachablePeers: [UnreachablePeer.Listener: [UnreachablePeer]] = [:]
         /// The time at which a data loop first found another loop blocked, and whether the blockage has been logged.
         var blockage: (since: Instant, isLogged: Bool)?
@@ -179,6 +180,12 @@ extension NodeHealth {
     /// Returns the time since the node has started its metadata loop.
     package func uptime(at now: Instant) -> Duration {
         state.withLock { max(now - ($0.startedAt ?? now), .zero) }
+    }
+
+    /// The time of the latest request for the node's metrics.
+    package var scrapedAt: Instant? {
+        get { state.withLock { $0.scrapedAt } }
+        set { state.withLock { $0.scrapedAt = newValue } }
     }
 
     /// The nodes to which this node's probes keep failing.

@@ -37,6 +37,7 @@ extension NodeObservations {
         advertisedAddressFailure = json["advertisedAddressFailure"]?.string
         logBytes = json.integer("logBytes") ?? 0
         (outdatedReplicas, sustainedFailures) = (outdated, sustained)
+        scrapeAge = json.duration("scrapeAgeMs")
         setAside = SetAsideSummary.all(in: summary)
     }
 
@@ -49,6 +50,7 @@ extension NodeObservations {
             "unreachablePeers": unreachablePeers.map(\.json),
             "replicaSettings": JSONValue(entries: settings),
             "directories": directories.map(\.json), "certificates": certificates.map(\.json),
+            "scrapeAgeMs": scrapeAge?.inMilliseconds,
             "advertisedAddressFailure": advertisedAddressFailure,
             "failingRequests": failingRequests.map(\.json),
             "failingServices": failingServices.map(\.json),

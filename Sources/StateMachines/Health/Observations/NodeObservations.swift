@@ -66,6 +66,8 @@ package struct NodeObservations: Hashable, Sendable {
     /// The total size in bytes of the logs in all of the node's directories. The size is not kept per directory,
     /// because several directories can share a file system.
     package var logBytes: Int64 = 0
+    /// The time since the node has received a request for its metrics, or nil if it has received none since its start.
+    package var scrapeAge: Duration?
     package var certificates: [Certificate] = []
     /// The reason why connections to the broker's advertised address fail, as long as no client has reached the broker.
     package var advertisedAddressFailure: String?

@@ -5,7 +5,8 @@ internal import Model
 package import ToolKit
 
 /// The `martlet doctor` tool, which checks a running cluster, or a node's configuration before startup, for common
-/// problems. Each finding states the problem, the evidence and the remedy.
+/// problems. Each finding states the problem, the evidence and the remedy. For a cluster, the tool also lists what the
+/// cluster lacks for production.
 package enum DoctorCommand: Tool {
     package static let name = "doctor"
     package static let summary = "Diagnose problems in a cluster, or in a node before it starts."
@@ -31,9 +32,9 @@ package enum DoctorCommand: Tool {
         } else {
             let client = try host.probeConfiguration(arguments)
             let probe = ClusterProbe(client, runtime: try host.runtime(), topics: .none)
+            let deadline = host.inspectionDeadline(client, arguments)
             let snapshot = try await host.inspectCluster(
-                client, using: probe, arguments, until: host.inspectionDeadline(client, arguments),
-                readsTimestamps: true)
+                client, using: probe, arguments, until: deadline, readsTimestamps: true)
             await probe.close()
             report = DoctorReport(
                 findings: HealthReport(snapshot.observations).findings,
@@ -43,6 +44,12 @@ package enum DoctorCommand: Tool {
                 ])
             report.metadataSummary = snapshot.metadataSummary
             report.metadataAgeMs = snapshot.metadataAge?.inMilliseconds
+            // During an outage, the checklist would only delay the report and distract from its errors.
+            if HealthVerdict(report.findings) != .unavailable {
+                let inspector = ProductionInspector(client: client, runtime: try host.runtime())
+                let observed = await inspector.inspect(snapshot, until: deadline)
+                report.productionGaps = ProductionChecklist(snapshot.observations, observed).gaps
+            }
         }
         for line in arguments.has("json") ? [report.json] : report.lines { host.output.line(line) }
         return report.exitCode

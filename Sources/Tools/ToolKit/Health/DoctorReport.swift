@@ -10,6 +10,8 @@ package struct DoctorReport: Sendable {
     /// A line that states the source and the age of the examined metadata, if they are known.
     package var metadataSummary: String?
     package var metadataAgeMs: Int64?
+    /// The requirements for production that the cluster lacks, or nil if they were not examined.
+    package var productionGaps: [ProductionGap]?
 
     package init(findings: [HealthFinding], examined: [(name: String, count: Int)]) {
         self.findings = findings
@@ -33,8 +35,17 @@ package struct DoctorReport: Sendable {
         let counts = HealthFinding.Severity.allCases.reversed().map { severity in
             "\(count(severity)) \(severity.rawValue)\(count(severity) == 1 ? "" : "s")"
         }
-        return sorted.flatMap(\.lines) + (metadataSummary.map { [$0] } ?? [])
+        return sorted.flatMap(\.lines) + productionLines + (metadataSummary.map { [$0] } ?? [])
             + ["Examined \(seen): \(counts.joined(separator: ", "))."]
+    }
+
+    private var productionLines: [String] {
+        guard let productionGaps else { return [] }
+        guard !productionGaps.isEmpty else { return ["Production checklist: complete."] }
+        return [
+            "Production checklist (does not affect the exit code; see docs/operations/production.md):"
+        ]
+            + productionGaps.flatMap(\.lines)
     }
 
     /// The report as a single line of JSON.
@@ -42,6 +53,7 @@ package struct DoctorReport: Sendable {
         JSONValue(fields: [
             "examined": JSONValue(entries: examined.map { ($0.name, $0.count) }),
             "findings": .array(sorted.map(\.json)), "metadataAgeMs": metadataAgeMs?.jsonValue,
+            "productionGaps": productionGaps.map { .array($0.map(\.json)) },
         ]).rendered
     }
 }

@@ -1,0 +1,183 @@
+internal import Model
+
+/// The pure function from the observations of a cluster to the requirements for production that the cluster lacks.
+///
+/// A requirement is met only if it was observed on every node. A shortcoming on any node makes the requirement
+/// missing. Otherwise, a node that could not be observed makes the requirement unverified.
+package struct ProductionChecklist {
+    /// The number of replicas, and of racks, with which a cluster keeps accepting writes after one of them has failed.
+    private static let replicasMin = 3
+    /// The maximum age of the newest restore point. The alert `MartletBackupBehind` has the same limit.
+    private static let restorePointAgeMax = Duration.minutes(5)
+    /// The maximum time since a node was scraped. Prometheus treats older samples as stale.
+    private static let scrapeAgeMax = Duration.minutes(5)
+    private static let replicationMinimums = [
+        ("default.replication.factor", replicasMin), ("min.insync.replicas", replicasMin - 1),
+        ("offsets.topic.replication.factor", replicasMin),
+        ("transaction.state.log.replication.factor", replicasMin),
+        ("transaction.state.log.min.isr", replicasMin - 1),
+        ("share.coordinator.state.topic.replication.factor", replicasMin),
+        ("share.coordinator.state.topic.min.isr", replicasMin - 1),
+    ]
+
+    /// The evidence about one requirement.
+    private struct Evidence {
+        var shortcomings: [String] = []
+        var unknowns: [String] = []
+    }
+
+    private let cluster: ClusterObservations
+    private let observed: ProductionObservations
+
+    package init(_ cluster: ClusterObservations, _ observed: ProductionObservations) {
+        (self.cluster, self.observed) = (cluster, observed)
+    }
+
+    package var gaps: [ProductionGap] {
+        ProductionGap.Requirement.allCases.compactMap { requirement in
+            let found = evidence(for: requirement)
+            let isMissing = !found.shortcomings.isEmpty
+            guard isMissing || !found.unknowns.isEmpty else { return nil }
+            return ProductionGap(
+                requirement: requirement, state: isMissing ? .missing : .unverified,
+                evidence: (isMissing ? found.shortcomings : found.unknowns).joined(separator: "; "))
+        }
+    }
+
+    private func evidence(for requirement: ProductionGap.Requirement) -> Evidence {
+        switch requirement {
+        case .encryption:
+            // A broker's configs also have the protocol of a dedicated controller's listener.
+            examineConfigs { configs in
+                ListenerSecurity.all(
+                    listedIn: "listeners", "controller.listener.names", of: configs
+                )
+                .filter { !$0.isEncrypted }
+                .map { "the listener \($0.name) uses \($0.securityProtocol)" }
+            }
+        case .authentication:
+            examineConfigs(appliesToControllers: true) { configs in
+                ListenerSecurity.all(listedIn: "listeners", of: configs)
+                    .filter { !$0.requiresAuthentication }
+                    .map { "the listener \($0.name) accepts anonymous clients" }
+            }
+        case .authorizer: examineConfigs(appliesToControllers: true, Self.authorizerShortcomings)
+        case .racks: racks
+        case .replication: replication
+        case .backup: backup
+        case .monitoring: monitoring
+        }
+    }
+
+    /// Collects the shortcomings that `examine` finds in the configs of each broker.
+    ///
+    /// - Parameter appliesToControllers: True if the requirement also depends on the configs of dedicated controllers,
+    ///   which a broker cannot describe.
+    private func examineConfigs(
+        appliesToControllers: Bool = false, _ examine: ([String: String]) -> [String]
+    ) -> Evidence {
+        var (shortcomings, unknowns) = (NodeStatements(), NodeStatements())
+        for broker in cluster.brokers {
+            switch observed.configs[broker.id] {
+            case .described(let configs)?:
+                for shortcoming in examine(configs) { shortcomings.add(shortcoming, broker.id) }
+            case .failed(let reason)?:
+                unknowns.add("the configs cannot be read: \(reason)", broker.id)
+            case nil: unknowns.add("the broker has not responded", broker.id)
+            }
+        }
+        for id in appliesToControllers ? cluster.dedicatedControllers : [] {
+            unknowns.add("the configs of a dedicated controller are not examined", id)
+        }
+        return Evidence(shortcomings: shortcomings.sentences, unknowns: unknowns.sentences)
+    }
+
+    private static func authorizerShortcomings(in configs: [String: String]) -> [String] {
+        if configs["authorizer.class.name", default: ""].isEmpty {
+            return ["authorizer.class.name is not set"]
+        }
+        let allowsEveryone = configs["allow.everyone.if.no.acl.found"]?.lowercased() == "true"
+        let superUsers = configs["super.users", default: ""].filter { !$0.isWhitespace }
+        let trustsAnonymous = superUsers.split(separator: ";").contains("User:ANONYMOUS")
+        return (allowsEveryone ? ["allow.everyone.if.no.acl.found is true"] : [])
+            + (trustsAnonymous ? ["super.users contains User:ANONYMOUS"] : [])
+    }
+
+    private var racks: Evidence {
+        var unassigned = NodeStatements()
+        for broker in cluster.brokers where broker.rack == nil {
+            unassigned.add("broker.rack is not set", broker.id)
+        }
+        let count = Set(cluster.brokers.compactMap(\.rack)).count
+        guard unassigned.sentences.isEmpty, count < Self.replicasMin else {
+            return Evidence(shortcomings: unassigned.sentences)
+        }
+        return Evidence(shortcomings: ["the brokers are in only \(counted(count, "rack"))"])
+    }
+
+    private var replication: Evidence {
+        var evidence = examineConfigs { configs in
+            let low = Self.replicationMinimums.compactMap { name, minimum -> String? in
+                guard let value = configs[name].flatMap({ Int($0) }), value < minimum else {
+                    return nil
+                }
+                return "\(name)=\(value)"
+            }
+            let isUnclean = configs["unclean.leader.election.enable"]?.lowercased() == "true"
+            let all = low + (isUnclean ? ["unclean.leader.election.enable=true"] : [])
+            return all.isEmpty ? [] : [all.joined(separator: ", ")]
+        }
+        if cluster.brokers.count < Self.replicasMin {
+            let brokers = counted(cluster.brokers.count, "broker")
+            evidence.shortcomings.insert("the cluster has only \(brokers)", at: 0)
+        }
+        return evidence
+    }
+
+    private var backup: Evidence {
+        switch observed.backup {
+        case .notNamed:
+            return Evidence(unknowns: ["no examined broker names a backup in console.backup.url"])
+        case .failed(let url, let reason):
+            return Evidence(unknowns: ["the status of the backup at \(url) is unknown: \(reason)"])
+        case .running(let url, let age, let problem):
+            let problems = problem.map { [$0] } ?? []
+            guard let age else {
+                return Evidence(
+                    shortcomings: ["the backup at \(url) has no restore point"] + problems)
+            }
+            let delay = "the newest restore point of the backup at \(url) is \(age.rounded) old"
+            return Evidence(shortcomings: (age > Self.restorePointAgeMax ? [delay] : []) + problems)
+        }
+    }
+
+    private var monitoring: Evidence {
+        var (shortcomings, unknowns) = (NodeStatements(), NodeStatements())
+        for id in Set(cluster.brokers.map(\.id) + cluster.dedicatedControllers).sorted() {
+            guard case .observed(let node)? = cluster.nodes[id], !node.isKafka else {
+                unknowns.add("the node has not reported its scrapes", id)
+                continue
+            }
+            if let age = node.scrapeAge, age <= Self.scrapeAgeMax { continue }
+            if node.scrapeAge == nil, node.uptime <= Self.scrapeAgeMax {
+                unknowns.add("no scrape since the recent start", id)
+            } else {
+                shortcomings.add("no scrape in the last \(Self.scrapeAgeMax.rounded)", id)
+            }
+        }
+        return Evidence(shortcomings: shortcomings.sentences, unknowns: unknowns.sentences)
+    }
+}
+
+/// Statements about nodes, in which a statement that applies to several nodes appears only once.
+private struct NodeStatements {
+    private var nodes: [String: [BrokerID]] = [:]
+
+    mutating func add(_ statement: String, _ node: BrokerID) {
+        nodes[statement, default: []].append(node)
+    }
+
+    var sentences: [String] {
+        nodes.sorted { $0.key < $1.key }.map { "node \(brokerIDList($1)): \($0)" }
+    }
+}

@@ -1,0 +1,44 @@
+package import TextFormats
+
+/// A requirement for production that a cluster does not meet, or that could not be verified.
+///
+/// A gap is not a `HealthFinding` and never affects the verdict, because a cluster for development is healthy without
+/// meeting these requirements.
+package struct ProductionGap: Hashable, Sendable {
+    package enum Requirement: String, CaseIterable, Sendable {
+        case encryption, authentication, authorizer, racks, replication, backup, monitoring
+    }
+
+    package enum State: String, Sendable {
+        case missing, unverified
+    }
+
+    package let requirement: Requirement
+    package let state: State
+    package let evidence: String
+
+    /// The steps that meet the requirement, in their order.
+    package var steps: [Remedy] {
+        switch requirement {
+        case .encryption: [.encryptListeners]
+        case .authentication: [.authenticateListeners]
+        case .authorizer: [.enableAuthorizer]
+        case .racks: [.assignRacks]
+        case .replication: [.raiseReplicationDefaults, .requireTwoInSyncReplicas]
+        case .backup: [.runBackup]
+        case .monitoring: [.monitorNodes]
+        }
+    }
+
+    package var lines: [String] {
+        ["  \(requirement.rawValue): \(state.rawValue) (\(evidence))"] + steps.map { "      \($0)" }
+    }
+
+    /// The gap as `martlet doctor --json` prints it.
+    package var json: JSONValue {
+        [
+            "requirement": requirement.rawValue, "state": state.rawValue, "evidence": evidence,
+            "steps": steps.map(\.json),
+        ]
+    }
+}
