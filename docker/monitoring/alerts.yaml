@@ -131,6 +131,13 @@ groups:
           description: "Some groups or topics are not monitored. Raise {{ $labels.limit }}."
   - name: backup
     rules:
+      - alert: MartletBackupDown
+        expr: up == 0 and on (job, instance) max_over_time(martlet_backup_restore_point_age_seconds[1d])
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The backup {{ $labels.instance }} does not respond to scrapes."
+          description: "The process has stopped or is unreachable, so new records may have no backup. Check its log."
       - alert: MartletBackupBehind
         expr: martlet_backup_restore_point_age_seconds > 300
         for: 1m

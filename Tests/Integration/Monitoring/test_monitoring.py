@@ -40,7 +40,7 @@ HEALTHY = {
 }
 # An alert, and the change to the healthy values for which only this alert must fire after 30 minutes.
 FAULTS = [
-    ("NodeDown", {"up": "1x5 0x55", STATE: "3x5 stale"}),
+    ("NodeDown", {"up": "1x5 0x55", STATE: "3x5 stale", "martlet_backup_restore_point_age_seconds": "_"}),
     ("Unavailable", {'martlet_health_check{check="leaderless"}': "3x60"}),
     ("Degraded", {'martlet_health_check{check="under-replicated"}': "2x60"}),
     (None, {'martlet_health_check{check="under-replicated"}': "0x25 2x35"}),
@@ -59,6 +59,7 @@ FAULTS = [
     ("ConsumerLag", {"martlet_consumergroup_lag_seconds": "0+60x60"}),
     ("ConsumerLagUnknown", {"martlet_consumergroup_lag_unknown_partitions": "1x60"}),
     ("SeriesDropped", {"martlet_metrics_dropped_series": "1x60"}),
+    ("BackupDown", {"up": "1x5 0x55", STATE: "_", "martlet_backup_restore_point_age_seconds": "0x5 stale"}),
     ("BackupBehind", {"martlet_backup_restore_point_age_seconds": "0+60x60"}),
     ("BackupUnverified", {"martlet_backup_verified_point_age_seconds": "0+60x60"}),
     ("BackupDamaged", {"martlet_backup_damaged": "1x60"}),
