@@ -76,6 +76,12 @@ class Backup(ComposeTest):
             "a point", lambda: any(each["topic"] == "t" and each["offsets"] for each in listing().get("contents", []))
         )
         script = restore.replace("docker compose", " ".join(self.command))
+        # A reader's shell continues after an error. Without a valid time, the commands must leave the cluster running.
+        for choice in {}, {"time": "2001-01-01T00:00:00Z"}:
+            refused = run("bash", "-c", script, cwd=ROOT, env=self.environment | choice, timeout=600, check=False)
+            self.assertNotEqual(refused.returncode, 0)
+            kept = self.execute("kafka-1", f"martlet console-consumer {topic} --from-beginning --max-messages 1")
+            self.assertEqual(kept.stdout.split(), ["kept"])
         run("bash", "-euc", script, cwd=ROOT, env=self.environment | {"time": listing()["newest"]}, timeout=600)
         self.wait_until("healthy", *BROKERS)
         consumed = self.execute("kafka-2", f"martlet console-consumer {topic} --from-beginning --max-messages 1")

@@ -179,7 +179,7 @@ class PackageTests(Page):
         node.wait(TIMEOUT)
 
         page = read(ROOT, "docs", "operations", "backup-deployments.md")
-        restore = re.search(r"(?m)^sudo -u martlet (.*martlet restore .*)$", page)[1].replace("/etc/martlet/", "./")
+        restore = re.search(r"(?m)^ *sudo -u martlet (.*martlet restore .*)$", page)[1].replace("/etc/martlet/", "./")
         with open(os.path.join(self.directory, "backup.env"), "w") as file:
             file.write(settings)
         self.shell(f"rm -r data\nPATH={tools}:$PATH {restore}")
