@@ -417,8 +417,9 @@ $(BUILD)/roots/%:
 	unshare --mount debootstrap --variant=minbase $* $@.partial > $@.log || { tail $@.log >&2; exit 1; }
 	mv $@.partial $@
 
-dist-test: test-packages dist $(BUILD)/roots/bookworm $(BUILD)/roots/trixie ## test the files of `make dist` on minimal Debian 12 and 13 systems, as root; BINARY=path skips compiling, TESTS=names
+dist-test: test-packages seaweedfs dist $(BUILD)/roots/bookworm $(BUILD)/roots/trixie ## test the files of `make dist` on minimal Debian 12 and 13 systems, as root; BINARY=path skips compiling, TESTS=names
 	@$(INSTALL_PACKAGES) systemd-container
+	Tests/Distribution/prepare-server $(DIST) $(BUILD)/roots/bookworm $(BUILD)/roots/bookworm-server
 	Tests/Distribution/run $(DIST) $(BUILD)/roots $(TESTS)
 
 # The copy of the binary is removed afterwards, so that a later `docker build` does not use a stale one.

@@ -1,4 +1,7 @@
-"""Runs every command in the pages of docs/operations in order, and checks the output that the pages show."""
+"""Runs every command in the pages of docs/operations in order, and checks the output that the pages show.
+
+production.md needs three machines, so Tests/Distribution/test_production_guide.py runs that page.
+"""
 
 import os
 import re
@@ -57,12 +60,6 @@ class Operations(RunbookPage):
         self.configs()
         output = self.play("docs/operations/security.md")
         self.assertIn("certificatesReloaded", output["Rotate a certificate"])
-
-    def test_commands_in_the_deployment_guide_work(self):
-        self.configs()
-        output = self.play("docs/operations/deploy.md")
-        self.assertEqual(output["Start"].count("Leader: "), 6)
-        self.assertIn("stopped node=1", output["Stop"])
 
     def test_commands_in_the_authentication_guide_work(self):
         output = self.play("docs/operations/authentication.md")
