@@ -100,6 +100,7 @@ enum ModuleLayers {
                 "Journaling",
             ]),
         "HTTP": ModuleSet(modules: ["Telemetry"]),
+        "HTTPServer": ModuleSet(modules: ["Telemetry"]),
         "ChildSupervision": ModuleSet(modules: ["Telemetry"]),
         "ObjectStore": ModuleSet(modules: ["Cryptography"]),
         "RemoteStorage": ModuleSet(modules: [
