@@ -84,7 +84,9 @@ package final class MirrorManager {
         guard context.index == 0, !context.isClosed else { return [] }
         let image = context.image
         var names: [Identifier] = []
-        image.forEachTopic { if image.fence(ofTopic: $0.name) == .pending { names.append($0.name) } }
+        image.forEachTopic {
+            if image.fence(ofTopic: $0.name) == .pending { names.append($0.name) }
+        }
         return names
     }
 
