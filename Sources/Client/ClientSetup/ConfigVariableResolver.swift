@@ -13,14 +13,29 @@ public enum ConfigVariableResolver {
         try resolve(properties, environment: HostProcess.environment)
     }
 
-    /// Resolves the variables again while a process is running. A file that is being replaced can be empty or lack a
-    /// key for a moment, so this method also throws if a file yields no value.
-    public static func resolveAgain(_ properties: Properties) throws(ConfigError) -> Properties {
-        try resolve(properties, environment: HostProcess.environment, requiresValues: true)
+    /// Resolves the variables, and also returns a function that resolves them again while the process is running.
+    ///
+    /// A file that is being replaced can be empty or lack a key for a moment. The function therefore throws if a file
+    /// yields no value, unless that value was also empty at first.
+    public static func resolveRepeatably(_ properties: Properties) throws(ConfigError) -> (
+        resolved: Properties, again: @Sendable () throws(ConfigError) -> Properties
+    ) {
+        let environment = HostProcess.environment
+        var emptyAtFirst: Set<[String]> = []
+        let resolved = try resolve(properties, environment: environment) { path, key in
+            emptyAtFirst.insert([path, key])
+            return true
+        }
+        let again: @Sendable () throws(ConfigError) -> Properties = {
+            [emptyAtFirst] () throws(ConfigError) in
+            try resolve(properties, environment: environment) { emptyAtFirst.contains([$0, $1]) }
+        }
+        return (resolved, again)
     }
 
     package static func resolve(
-        _ properties: Properties, environment: [String: String], requiresValues: Bool = false
+        _ properties: Properties, environment: [String: String],
+        mayBeEmpty: (_ path: String, _ key: String) -> Bool = { _, _ in true }
     ) throws(ConfigError) -> Properties {
         var files: [String: Properties] = [:]
         return try properties.resolvingVariables { provider, path, key throws(ConfigError) in
@@ -38,7 +53,7 @@ public enum ConfigVariableResolver {
                 try check(provider, path)
                 value = try text(provider, "\(path)/\(key)")
             }
-            guard !requiresValues || value?.isEmpty == false else {
+            guard value?.isEmpty == false || mayBeEmpty(path, key) else {
                 throw problem(provider, path, "a path that has a value for \(key)")
             }
             return value

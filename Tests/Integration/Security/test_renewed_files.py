@@ -6,6 +6,7 @@ import shutil
 import socket
 import ssl
 import unittest
+from unittest import mock
 
 from support.cluster import Cluster, run
 from support.connect.databases import eventually
@@ -79,6 +80,8 @@ class RenewedFiles(unittest.TestCase):
     def test_a_password_from_a_config_provider_follows_its_file_unless_the_file_is_invalid(self):
         password = self.directory / "ann"
         password.write_text("first")
+        # A value that is empty from the start must not prevent the renewal of other values.
+        (self.directory / "unused").write_text("")
         users = f'username="node" password="node" user_node="node" user_ann="${{dir:{self.directory}:ann}}";'
         self.node.write_config(
             **{
@@ -87,6 +90,7 @@ class RenewedFiles(unittest.TestCase):
                 "listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
                 "sasl.enabled.mechanisms": "PLAIN",
                 "sasl.mechanism.inter.broker.protocol": "PLAIN",
+                "ssl.key.password": f"${{dir:{self.directory}:unused}}",
                 "listener.name.plaintext.plain.sasl.jaas.config": f"{PLAIN} {users}",
             }
         )
@@ -102,3 +106,21 @@ class RenewedFiles(unittest.TestCase):
             self.wait_for_event(cause)
             self.assertTrue(self.logs_in("second"))
         self.assertNotIn("broken", pathlib.Path(self.node.log).read_text())
+
+    def test_an_empty_jaas_file_does_not_restore_a_revoked_password(self):
+        jaas = self.directory / "jaas.conf"
+        section = f'KafkaServer {{ {PLAIN} username="node" password="node" user_node="node" user_ann="%s"; }};'
+        jaas.write_text(section % "first")
+        self.node.write_config(
+            listener_security_protocol_map="PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
+            sasl_enabled_mechanisms="PLAIN",
+            sasl_mechanism_inter_broker_protocol="PLAIN",
+        )
+        with mock.patch.dict(os.environ, KAFKA_OPTS=f"-Djava.security.auth.login.config={jaas}"):
+            self.cluster.start(LIMIT)
+        jaas.write_text(section % "second")
+        eventually(lambda: self.logs_in("second"), "a login with the new password")
+
+        jaas.write_text("")
+        self.wait_for_event("a login module in the JAAS file")
+        self.assertEqual((self.logs_in("first"), self.logs_in("second")), (False, True))
