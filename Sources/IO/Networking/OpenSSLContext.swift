@@ -63,7 +63,9 @@ final class OpenSSLContext: TLSContext {
     // MARK: Renewed files
 
     func watchStores(report: @escaping @Sendable (TLSReloadResult) -> Void) {
-        watch.withLock { $0 = TLSStoreWatch(loaded.settings, content: loaded.content, report: report) }
+        watch.withLock {
+            $0 = TLSStoreWatch(loaded.settings, content: loaded.content, report: report)
+        }
         do { try TLSStoreWatcher.shared.add(self) } catch {
             report(.rejected(TLSError("Renewed certificates cannot be detected: \(error.reason)")))
         }
@@ -75,19 +77,16 @@ final class OpenSSLContext: TLSContext {
         else { return }
         let contents = Result { () throws(TLSError) in
             try KeyStoreSource.hash(
-                of: KeyStoreSource.read(settings.keyStore), KeyStoreSource.read(settings.trustStore))
+                of: KeyStoreSource.read(settings.keyStore), KeyStoreSource.read(settings.trustStore)
+            )
         }
-        switch watch.withLock({ $0?.filesRead(contents) }) {
-        case nil: break
-        case .repeatRejection(let error): report(.rejected(error))
-        case .load:
-            // The pool orders this reload with the reloads that change the settings.
-            pool.run { [self] in
-                let wanted = watch.withLock { $0?.settings } ?? settings
-                let result = load(wanted, validateOnly: false)
-                watch.withLock { $0?.loadAttempted(wanted, result) }
-                if result != .unchanged { report(result) }
-            }
+        guard watch.withLock({ $0?.filesRead(contents) }) == true else { return }
+        // The pool orders this reload with the reloads that change the settings.
+        pool.run { [self] in
+            let wanted = watch.withLock { $0?.settings } ?? settings
+            let result = load(wanted, validateOnly: false)
+            watch.withLock { $0?.loadAttempted(wanted, result) }
+            if result != .unchanged { report(result) }
         }
     }
 }
@@ -217,13 +216,24 @@ final class TLSConfigSnapshot: @unchecked Sendable {
 
     // MARK: Reloading
 
-    /// Checks that the new certificate keeps the subject and alternative names of the previous one. Otherwise clients
-    /// that verify the listener's name would reject it (KIP-226, KIP-978).
+    private func isValid(at now: Timestamp) -> Bool {
+        guard let validFrom, let expiresAt else { return true }
+        return validFrom <= now && now < expiresAt
+    }
+
+    /// Checks that peers that accept the previous certificate also accept the new certificate. The new certificate must
+    /// be valid now, and must keep the subject and the alternative names (KIP-226, KIP-978).
     func validateReplacement(after previous: TLSConfigSnapshot) throws(TLSError) {
         guard (settings.keyStore == nil) == (previous.settings.keyStore == nil) else {
             throw TLSError("ssl.keystore: a key store cannot be added or removed at run time")
         }
         guard settings.keyStore != nil else { return }
+        let now = SystemClock.wall()
+        guard isValid(at: now) || !previous.isValid(at: now) else {
+            throw TLSError(
+                "ssl.keystore: the new certificate has expired or is not valid yet. Check the dates of its "
+                    + "chain, and this machine's clock.")
+        }
         if !settings.allowsDNChanges,
             unsafe ctls_has_same_subject(context, previous.context) == 0
         {

@@ -6,12 +6,8 @@ internal import Ports
 /// Changed files are loaded when they have stayed the same for two checks. The delay skips a file that is half written,
 /// and a new key whose certificate has not been written yet.
 struct TLSStoreWatch: Sendable {
-    enum Action: Hashable {
-        case load
-        case repeatRejection(TLSError)
-    }
-
-    /// The number of checks after which a rejection is reported again, so that the health model keeps its finding.
+    /// The number of checks after which rejected files are loaded again. A certificate can become valid in the
+    /// meantime, and otherwise the repeated rejection keeps the finding of the health model.
     private static let checksPerRejection = 10
 
     let report: @Sendable (TLSReloadResult) -> Void
@@ -20,28 +16,31 @@ struct TLSStoreWatch: Sendable {
     /// The result of reading the files at the last check: a hash of their contents, or the failure.
     private var contents: Result<Int, TLSError>
     private var isLoadPending = false
-    private var rejection: (error: TLSError, checks: Int)?
+    /// The number of checks since the last load was rejected, or nil if it was not rejected.
+    private var checksSinceRejection: Int?
 
-    init(_ settings: TLSSettings, content: Int, report: @escaping @Sendable (TLSReloadResult) -> Void) {
+    init(
+        _ settings: TLSSettings, content: Int, report: @escaping @Sendable (TLSReloadResult) -> Void
+    ) {
         (self.settings, contents, self.report) = (settings, .success(content), report)
     }
 
-    mutating func filesRead(_ next: Result<Int, TLSError>) -> Action? {
+    /// Returns true if the files are to be loaded now.
+    mutating func filesRead(_ next: Result<Int, TLSError>) -> Bool {
         guard next == contents else {
             (contents, isLoadPending) = (next, true)
-            return nil
+            return false
         }
         guard !isLoadPending else {
             isLoadPending = false
-            return .load
+            return true
         }
-        guard let (error, checks) = rejection else { return nil }
-        rejection?.checks = (checks + 1) % Self.checksPerRejection
-        return rejection?.checks == 0 ? .repeatRejection(error) : nil
+        checksSinceRejection = checksSinceRejection.map { ($0 + 1) % Self.checksPerRejection }
+        return checksSinceRejection == 0
     }
 
     mutating func loadAttempted(_ settings: TLSSettings, _ result: TLSReloadResult) {
         self.settings = settings
-        rejection = if case .rejected(let error) = result { (error, 0) } else { nil }
+        checksSinceRejection = if case .rejected = result { 0 } else { nil }
     }
 }

@@ -8,16 +8,16 @@ struct TLSStoreWatchTests {
     @Test func `changed files are loaded once, when they have stayed the same for two checks`() {
         var watch = TLSStoreWatch(TLSSettings(), content: 1) { _ in }
         let actions = [1, 2, 3, 3, 3].map { watch.filesRead(.success($0)) }
-        #expect(actions == [nil, nil, nil, .load, nil])
+        #expect(actions == [false, false, false, true, false])
     }
 
-    @Test func `a rejection is repeated at every tenth check until a load succeeds`() {
+    @Test func `rejected files are loaded again at every tenth check until a load succeeds`() {
         var watch = TLSStoreWatch(TLSSettings(), content: 1) { _ in }
-        let error = TLSError("invalid")
-        watch.loadAttempted(TLSSettings(), .rejected(error))
-        let repeated = (1...20).compactMap { _ in watch.filesRead(.success(1)) }
-        #expect(repeated == [.repeatRejection(error), .repeatRejection(error)])
+        watch.loadAttempted(TLSSettings(), .rejected(TLSError("not valid yet")))
+        let retries = (1...20).filter { _ in watch.filesRead(.success(1)) }
+        #expect(retries == [10, 20])
         watch.loadAttempted(TLSSettings(), .unchanged)
-        #expect((1...20).compactMap { _ in watch.filesRead(.success(1)) }.isEmpty)
+        let later = (1...20).filter { _ in watch.filesRead(.success(1)) }
+        #expect(later.isEmpty)
     }
 }

@@ -26,9 +26,9 @@ class RenewedFiles(unittest.TestCase):
     def wait_for_event(self, event, count=1):
         eventually(lambda: pathlib.Path(self.node.log).read_text().count(event) >= count, event)
 
-    def mount_secret(self, version):
+    def mount_secret(self, version, days=30):
         """Writes a new certificate as the kubelet does, by switching a symbolic link, and returns the certificate."""
-        self.certificates.make("node-1")
+        self.certificates.make("node-1", days=days)
         secret = self.directory / "secret"
         (secret / version).mkdir(parents=True)
         for suffix in "key", "crt":
@@ -65,6 +65,10 @@ class RenewedFiles(unittest.TestCase):
         shutil.copy(self.directory / "secret/first/tls.key", self.directory / "secret/second/tls.key")
         self.wait_for_event("certificateReloadFailed listener=SSL")
         self.wait_for_event("certificateReloadFailed listener=HTTPS")
+        self.assertEqual(self.presented(), {second})
+
+        self.mount_secret("expired", days=0)
+        self.wait_for_event("the new certificate has expired or is not valid yet")
         self.assertEqual(self.presented(), {second})
 
         third = self.mount_secret("third")
