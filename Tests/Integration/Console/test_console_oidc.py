@@ -141,6 +141,16 @@ class Login(ProviderCase):
         self.log_in()
 
 
+class SharedAddress(ProviderCase):
+    def test_the_failed_logins_of_other_visitors_do_not_prevent_single_sign_on(self):
+        self.log_in("bob")
+        visitor = ConsoleClient(self.port)
+        guess = {"mechanism": "OAUTHBEARER", "password": "a.b.c"}
+        eventually(lambda: code(visitor.try_post("login", **guess)) == "rate_limited", "the limit on failed logins")
+        ann, _ = self.log_in("ann")
+        self.assertEqual(ann.session()["user"], "ann")
+
+
 class Sessions(ProviderCase):
     LIFE = 12
 
