@@ -157,6 +157,26 @@ class Outage(SecureClusterCase):
         self.assertEqual(["=999999999 " in line for line in self.throttles("large")], [True, True])
 
 
+class Cancellation(SecureClusterCase):
+    NODES = 2
+
+    def test_the_command_fails_if_another_client_cancels_its_reassignment(self):
+        self.apply(self.file(topic("large", partitions=1, replicas=1)))
+        records = "--num-records", "200", "--record-size", "100000", "--throughput", "-1"
+        self.tool("producer-perf-test", "--topic", "large", *records)
+        command = self.command("apply", "-f", self.file(topic("large", replicas=2)), "--throttle", "1000")
+        process = self.enterContext(
+            subprocess.Popen([BINARY, *command], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+        )
+        self.addCleanup(process.kill)
+        self.assertIn("Waiting for the reassignment", process.stdout.readline())
+        moves = json.dumps({"version": 1, "partitions": [{"topic": "large", "partition": 0, "replicas": [1, 2]}]})
+        cancel = "--cancel", "--preserve-throttles", "--reassignment-json-file", self.write(moves)
+        self.tool("reassign-partitions", *cancel)
+        self.assertIn("not in effect: change topic large: replicas 1 -> 2", process.stdout.read())
+        self.assertEqual(process.wait(), 1)
+
+
 class Up(ResourceFiles, unittest.TestCase):
     def test_a_fixture_is_announced_after_its_topics_exist(self):
         command = BINARY, "up", "--fixture", "--nodes", "1", "--apply", self.file(topic("orders", partitions=4))

@@ -10,7 +10,7 @@ package struct DeclaredResources: Sendable {
     /// The exit code of a dry run whose plan has changes. An error has the exit code 1.
     static let driftExitCode: Int32 = 2
     /// How often the cluster is read after the changes, until it matches the files, and the pause between two attempts.
-    private static let verification = (attempts: 20, pause: Duration.milliseconds(250))
+    private static let verification = (attempts: 80, pause: Duration.milliseconds(250))
 
     struct Options: Sendable {
         enum Consent { case given, askOnTerminal, refused }
@@ -85,10 +85,7 @@ package struct DeclaredResources: Sendable {
         try await PlanExecutor(
             admin: admin, entropy: LinuxEntropy(), reassignment: reassignment, report: report
         ).execute(plan.changes)
-        if let cause = await verify(with: admin, options.planner) {
-            host.output.error(
-                "warning: The cluster accepted all changes, but they are unverified. \(cause)")
-        }
+        try await verify(with: admin, options.planner)
         report("Applied changes: \(plan.steps.count).")
         return ExitCode.success
     }
@@ -117,23 +114,29 @@ package struct DeclaredResources: Sendable {
         }
     }
 
-    /// Waits until a new plan is empty, because brokers learn of a change after the controller has accepted it. Returns
-    /// nil on success, and otherwise the cause.
-    private func verify(with admin: Admin, _ options: ResourcePlanner.Options) async -> String? {
+    /// Waits until a new plan is empty, because brokers learn of a change after the controller has accepted it.
+    ///
+    /// - Throws: `failed` if the cluster still differs from the files. An unreadable cluster causes only a warning,
+    ///   because the plan may have changed this client's own password or rights.
+    private func verify(with admin: Admin, _ options: ResourcePlanner.Options)
+        async throws(ToolFailure)
+    {
         var options = options
         options.resetsPasswords = false
-        var cause: String?
+        var remaining: [ResourceChange] = []
         for _ in 0..<Self.verification.attempts {
-            do {
-                guard let step = try await makePlan(with: admin, options).steps.first else {
-                    return nil
-                }
-                cause = "A new plan still has this change: \(step.change.summary)"
-            } catch {
-                if case .failed(let message) = error { return message }
+            do { remaining = try await makePlan(with: admin, options).changes } catch {
+                guard case .failed(let cause) = error else { throw error }
+                return host.output.error(
+                    "warning: The cluster accepted all changes, but they are unverified. \(cause)")
             }
+            if remaining.isEmpty { return }
             await admin.sleep(for: Self.verification.pause)
         }
-        return cause
+        let advice =
+            "The cluster accepted all changes, but it still differs from the files. Another client "
+            + "may have reverted a change, or a broker may lag behind. Run the command again."
+        throw .failed(
+            (remaining.map { "not in effect: \($0.summary)" } + [advice]).joined(separator: "\n"))
     }
 }
