@@ -94,6 +94,14 @@ struct ResourcePlannerTests {
             ])
     }
 
+    @Test func `a Secret that SOPS has encrypted provides no password`() throws {
+        let reader = try read(
+            "kind: Secret\nmetadata: {name: s}\nstringData: {k: 'ENC[AES256_GCM]'}\nsops: {mac: m}")
+        #expect(throws: FieldError.self) {
+            try reader.secretValue(SecretReference(name: "s", key: "k"))
+        }
+    }
+
     @Test func `resources of two Strimzi clusters need consent or a selection`() throws {
         let text = ["a", "b"].map {
             resource("Topic", $0, "", metadata: "labels: {strimzi.io/cluster: \($0)}")

@@ -61,6 +61,10 @@ struct StrimziReader {
         guard candidates.count == 1 else {
             throw candidates[1].error("has the same name as the Secret at \(secret.location).")
         }
+        // The encrypted text is readable in Git, so it must never become a password.
+        guard !secret["sops"].isPresent else {
+            throw secret["sops"].error("shows that the Secret is encrypted. Decrypt it first.")
+        }
         if let field = secret["stringData"][reference.key].ifPresent {
             return Array(try field.text().utf8)
         }
