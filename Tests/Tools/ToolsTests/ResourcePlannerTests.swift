@@ -170,6 +170,34 @@ struct ResourcePlannerTests {
         #expect(pruned.steps.map(\.risks.count) == [1])
     }
 
+    @Test mutating func `the configs of a restore are neither pruned nor exported`() throws {
+        addTopic("a", ["restore.producer.id": "7", "restore.remote.boundary": "b"])
+        #expect(try plan(resource("Topic", "a", ""), prune: ["settings"]).steps == [])
+        #expect(!StrimziWriter().lines(for: cluster).joined().contains("restore."))
+    }
+
+    @Test mutating func `removing a mirror's fence or a deletion protection needs consent`() throws
+    {
+        addTopic("fenced", ["compression.type": "gzip", "max.message.bytes": "78"])
+        addTopic("compressed", ["compression.type": "gzip"])
+        addTopic("protected", ["deletion.protection.enable": "true"])
+        let declared = ["fenced", "compressed"].map {
+            resource("Topic", $0, "config: {compression.type: producer}")
+        }
+        #expect(try plan(declared.joined()).steps.map(\.risks.count) == [1, 0])
+        let bare = ["fenced", "protected"].map { resource("Topic", $0, "") }
+        #expect(try plan(bare.joined(), prune: ["settings"]).steps.map(\.risks.count) == [2, 1])
+    }
+
+    @Test mutating func `the throttle of an interrupted run is removed before its topic is pruned`()
+        throws
+    {
+        addTopic("a", [ReassignmentThrottler.leaders: ThrottleMark.entries(for: [BrokerID(3)])])
+        #expect(
+            try plan("", prune: ["topics:*"]).changes.map(\.summary)
+                == ["finish the reassignment of topic a and remove its throttle", "delete topic a"])
+    }
+
     @Test mutating func `only undeclared topics within the scope are deleted`() throws {
         for name: Identifier in ["app-a", "app-b", "app-c", "other", "_schemas"] { addTopic(name) }
         let text =

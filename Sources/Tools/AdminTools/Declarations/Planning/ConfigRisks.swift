@@ -1,4 +1,5 @@
 internal import Configuration
+internal import InternalRecords
 
 /// The rules that decide whether a change of a topic's configs can discard records.
 enum ConfigRisks {
@@ -8,6 +9,7 @@ enum ConfigRisks {
     ]
     /// The switches that can discard records, each with the value that does so.
     private static let switches = [
+        "deletion.protection.enable": ("false", "lets clients delete the topic and its records"),
         "remote.storage.enable": ("false", "discards the records in tiered storage"),
         "remote.log.delete.on.disable": ("true", "can discard the records in tiered storage"),
         "unclean.leader.election.enable": ("true", "lets an election discard committed records"),
@@ -21,7 +23,12 @@ enum ConfigRisks {
         let policyEdit = edits.first { $0.key == "cleanup.policy" }
         let oldPolicy = SettingKind.entries(effective["cleanup.policy"] ?? "")
         let policy = policyEdit.map { SettingKind.entries($0.new ?? "compact,delete") } ?? oldPolicy
+        let isFenced = MirroredTopicState.fence.allSatisfy { effective[$0.key] == $0.value }
         return edits.compactMap { edit in
+            if isFenced, MirroredTopicState.fence[edit.key] != nil, edit.new != edit.old {
+                return "a mirror's switch has made the topic read-only with \(edit.key), and a "
+                    + "failback discards the records that are written here"
+            }
             if edit.key == "cleanup.policy" {
                 if policy.allSatisfy(oldPolicy.contains) { return nil }
                 if edit.new == nil { return "the default cleanup.policy can discard records" }

@@ -1,9 +1,14 @@
 internal import Balancing
+internal import Configuration
 internal import Model
 
 /// The state of a cluster that resource files can declare.
 struct ObservedCluster: Sendable {
     struct Topic: Sendable {
+        /// The configs in which a reassignment or a restore keeps its state. They are neither exported nor pruned.
+        static let stateKeys =
+            ThrottleMark.listKeys + [RestoreSettings.producerName, RestoreSettings.boundaryName]
+
         let id: TopicID
         /// The number of replicas of each partition, after the reassignments in progress.
         var replicaCounts: [Int]

@@ -80,9 +80,8 @@ extension ResourcePlanner {
             guard new != observed.overrides[key].map({ Self.canonical($0, of: key) }) else {
                 continue
             }
-            // The throttled replicas belong to the reassignment that has set them.
             if new == nil,
-                ThrottleMark.listKeys.contains(key)
+                ObservedCluster.Topic.stateKeys.contains(key)
                     || !prunesSetting(
                         "the config \(key) of topic \(topic.name)", at: topic.location)
             {
@@ -183,6 +182,10 @@ extension ResourcePlanner {
                 plan.diagnostics.error(
                     "Topic \(name) is protected from deletion. Declare the topic, or remove its "
                         + "config deletion.protection.enable.", at: nil)
+            }
+            // The topic's mark is the only record of the brokers whose rate an interrupted run has set.
+            if let brokers = ThrottleMark.brokers(in: topic.overrides) {
+                add(.removeThrottle(name, brokers: brokers))
             }
             add(.deleteTopic(name, id: topic.id), risks: ["all records of the topic are discarded"])
         }
