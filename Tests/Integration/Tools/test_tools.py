@@ -671,6 +671,8 @@ WRONG = {
     "sweep": [],
     "tiered-storage": ["attach", "--config", "server.properties"],
     "topics": ["--list", "--create"],
+    "apply": ["--dry-run"],
+    "export": ["surplus"],
     "configs": ["--describe", "--alter", "--topic", "t"],
     "console": ["--allow-writes", "--read-only"],
     "console-producer": [],

@@ -5,10 +5,13 @@ import os
 from support.cluster import ROOT
 
 TIERED_BROKER = os.path.join(ROOT, "Tests", "Integration", "support", "tiered-broker.properties")
+DECLARED_TOPIC = os.path.join(ROOT, "Tests", "Integration", "support", "declared-topic.yaml")
 # The tools that connect to a cluster, each with its minimal arguments.
 CLUSTER_TOOLS = {
     "cluster-mirrors": ["--list"],
     "topics": ["--list"],
+    "apply": ["-f", DECLARED_TOPIC],
+    "export": [],
     "configs": ["--describe", "--topic", "t"],
     "console-producer": ["--topic", "t"],
     "console-consumer": ["--topic", "t", "--max-messages", "1"],
