@@ -36,7 +36,9 @@ extension Raft {
     /// leases. A follower that has lost its connection keeps its short timeout. If that follower is elected, it waits
     /// for these leases (docs/design/replication.md).
     mutating func postponeElection(now: Instant) {
-        guard case .follower(let state) = role, !state.suspectsLeaderFailure else { return }
+        guard case .follower(let state) = role, !state.suspectsLeaderFailure,
+            !state.isLeaderRejected
+        else { return }
         let deadline = now + fetchTimeout
         withFollowerState { follower in
             follower.fetchDeadline = max(follower.fetchDeadline, deadline)

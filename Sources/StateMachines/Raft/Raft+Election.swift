@@ -44,7 +44,8 @@ extension Raft {
         case .prospective(let state):
             return vote.isPreVote
                 || isVoteAvailable(voted: state.voted, leader: state.leader, for: vote.candidate)
-        case .follower(let state): return vote.isPreVote && !state.hasLeaderContact
+        case .follower(let state):
+            return vote.isPreVote && (!state.hasLeaderContact || state.isLeaderRejected)
         case .candidate, .resigned: return vote.isPreVote
         case .leader: return false
         }

@@ -19,7 +19,11 @@ extension Raft {
         guard !state.isAppending, state.download == nil else { return }
         // A leader that lacks committed records cannot be followed. The fetch timeout must expire, so that a voter of a
         // recovered quorum replaces a leader that the former voters have elected among themselves.
-        if !discardsCommittedRecords(response.outcome) { recordLeaderContact(now: now) }
+        if discardsCommittedRecords(response.outcome) {
+            withFollowerState { $0.isLeaderRejected = true }
+        } else {
+            recordLeaderContact(now: now)
+        }
         if case .records = response.outcome {
             checkNewVoterCaughtUp(to: response.highWatermark, &effects)
             checkLostDataRecovered(upTo: response.highWatermark, &effects)
@@ -59,6 +63,7 @@ extension Raft {
             follower.fetchDeadline = deadline
             follower.hasLeaderContact = true
             follower.suspectsLeaderFailure = false
+            follower.isLeaderRejected = false
         }
     }
 

@@ -93,6 +93,8 @@ struct Follower: Equatable, Sendable {
     /// Whether the connection to the leader was lost and no response has arrived since. If so, the next Fetch requests
     /// an immediate response.
     var suspectsLeaderFailure = false
+    /// Whether the latest Fetch response showed that the leader lacks committed records.
+    var isLeaderRejected = false
     /// When the follower next checks whether to send UpdateRaftVoter or an auto-join request.
     var voterRequestDue: Instant
     /// Whether the leader of a static quorum has acknowledged this voter's UpdateRaftVoter.

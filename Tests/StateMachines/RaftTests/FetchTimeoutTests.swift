@@ -1,0 +1,43 @@
+import Model
+import Raft
+import TestSupport
+import Testing
+
+/// Tests of a follower that must give up its leader.
+@Suite("A follower's fetch timeout")
+struct FetchTimeoutTests {
+    private func receiveBeginEpoch(
+        _ raft: inout Raft, now: Instant, _ effects: inout [Raft.Effect]
+    ) {
+        let begin = Raft.Request.BeginEpochRequest(
+            term: Term(5), leader: 2, voter: raft.key, endpoints: TestQuorum.voter(2).endpoints)
+        raft.requestReceived(
+            .beginEpoch(begin), token: Raft.RequestToken(1), clusterID: nil, now: now,
+            wallTime: Timestamp(0), &effects)
+    }
+
+    /// Node 1 is the sole voter of a recovered quorum. The former voters have elected node 2 among themselves.
+    @Test
+    func `a voter replaces a leader that lacks committed records and repeats BeginQuorumEpoch`()
+        throws
+    {
+        var quorum = TestQuorum(voters: 1, seed: 1)
+        quorum.start(0)
+        quorum.finishSync(0)
+        var raft = try #require(quorum.nodes[0].raft)
+        try #require(raft.hasCommittedInTerm)
+        let divergence = Raft.Response.FetchResponse(
+            knownLeader: .init(term: Term(5), leader: 2), highWatermark: .zero, logStart: .zero,
+            outcome: .diverging(OffsetAndEpoch(offset: .zero, epoch: .zero)))
+        var effects: [Raft.Effect] = []
+        for round in 1...20 {
+            let now = quorum.now + .milliseconds(200 * round)
+            receiveBeginEpoch(&raft, now: now, &effects)
+            if raft.isLeader { break }
+            for case .send(let id, _, _, .fetch) in exchange(&effects, with: []) {
+                raft.responseReceived(.fetch(divergence), to: id, now: now, &effects)
+            }
+        }
+        #expect(raft.isLeader && raft.term == Term(6))
+    }
+}
