@@ -234,7 +234,11 @@ extension Raft {
             guard canBecomeCandidate, state.electionDeadline <= now else { return }
             becomeProspective(now: now, &effects)
         case .follower(let state):
-            guard canBecomeCandidate, state.fetchDeadline <= now else { return }
+            guard state.fetchDeadline <= now else { return }
+            // A voter that cannot start an election must still let another voter win its pre-vote.
+            guard canBecomeCandidate else {
+                return withFollowerState { $0.hasLeaderContact = false }
+            }
             // A pending append or snapshot installation belongs to this leader's term. Let it finish first.
             guard !state.isAppending, state.download?.isComplete != true else { return }
             becomeProspective(now: now, &effects)

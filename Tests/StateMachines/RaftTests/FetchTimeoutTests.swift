@@ -40,4 +40,27 @@ struct FetchTimeoutTests {
         }
         #expect(raft.isLeader && raft.term == Term(6))
     }
+
+    @Test(arguments: [(500, false), (1_500, true)])
+    func `a voter with a hung application grants pre-votes after its fetch timeout`(
+        silenceMs: Int, isGranted: Bool
+    ) throws {
+        var quorum = TestQuorum(voters: 3, seed: 1)
+        quorum.start(0)
+        var raft = try #require(quorum.nodes[0].raft)
+        var effects: [Raft.Effect] = []
+        receiveBeginEpoch(&raft, now: quorum.now, &effects)
+        raft.setApplicationHung(true, now: quorum.now, &effects)
+        let now = quorum.now + .milliseconds(silenceMs)
+        raft.deadlineReached(now: now, &effects)
+        let preVote = Raft.Request.VoteRequest(
+            term: Term(5), candidate: quorum.key(2), voter: raft.key, position: raft.log.position,
+            isPreVote: true)
+        raft.requestReceived(
+            .vote(preVote), token: Raft.RequestToken(2), clusterID: nil, now: now,
+            wallTime: Timestamp(0), &effects)
+        var responses: [Bool] = []
+        for case .reply(_, .vote(let response)) in effects { responses.append(response.isGranted) }
+        #expect(responses == [isGranted])
+    }
 }
