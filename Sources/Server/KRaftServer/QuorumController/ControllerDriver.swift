@@ -110,7 +110,8 @@ extension ControllerDriver {
     package func leadershipActive(in term: Term, after predecessor: PreviousLeaderExit? = nil) {
         guard !controller.isActive else { return }
         self.term = term
-        let first = controller.becomeActive(term: term, now: loop.now, bootstrap: bootstrap)
+        // The brokers' deadlines use `loop.clock`, because a long replay may precede this call in the same iteration.
+        let first = controller.becomeActive(term: term, now: loop.clock, bootstrap: bootstrap)
         log.info("controllerActive", ["term": term.rawValue, "firstRecords": first.count])
         metrics.activityChanged(controller)
         do throws(ControllerError) {
@@ -339,8 +340,8 @@ extension ControllerDriver {
         let reply: BrokerHeartbeatReply
         do throws(ControllerError) {
             // Even an overloaded controller records the heartbeat, because the quorum loop may have granted a lease.
-            reply = try perform { controller, now throws(ControllerError) in
-                try controller.heartbeat(request, now: max(now, heartbeat.arrival))
+            reply = try perform { controller, _ throws(ControllerError) in
+                try controller.heartbeat(request, now: loop.clock)
             }
         } catch {
             return completion(.failure(error))
@@ -349,7 +350,7 @@ extension ControllerDriver {
         let respond = { [weak self] (outcome: HeartbeatOutcome) in
             isComplete = true
             if isDelayed, let self, self.term == term {
-                controller.delayedHeartbeatResponseSent(to: request.broker, now: loop.now)
+                controller.delayedHeartbeatResponseSent(to: request.broker, now: loop.clock)
                 scheduleDeadline()
             }
             completion(outcome)

@@ -145,6 +145,38 @@ struct ControllerDriverTests {
         #expect(driver.image.broker(BrokerID(5))?.isFenced == false)
     }
 
+    @Test func `a long replay before the activation does not use up the brokers' grace period`()
+        throws
+    {
+        lead()
+        log.commit(to: driver)
+        _ = try start(5)
+        loseLeadership()
+        loop.iterationTime = .milliseconds(600)
+        lead(in: 10)
+        loop.advance(.milliseconds(400))
+        log.commit(to: driver)
+        #expect(driver.image.broker(BrokerID(5))?.isFenced == false)
+    }
+
+    @Test(arguments: [false, true])
+    func `long work before a heartbeat response does not use up the broker's session`(
+        isDelayed: Bool
+    ) throws {
+        lead()
+        log.commit(to: driver)
+        let epoch = try start(5)
+        if isDelayed {
+            log.confirmedAt = loop.now - .seconds(1)
+            heartbeat(5, epoch: epoch) { _ in }
+        }
+        loop.iterationTime = .milliseconds(2_100)
+        if isDelayed { log.confirmedAt = loop.now } else { heartbeat(5, epoch: epoch) { _ in } }
+        loop.advance(.milliseconds(400))
+        log.commit(to: driver)
+        #expect(driver.image.broker(BrokerID(5))?.isFenced == false)
+    }
+
     @Test func `the controller does not fence a broker whose heartbeat is still queued`() throws {
         lead()
         log.commit(to: driver)

@@ -8,7 +8,10 @@ final class ManualLoop: EventLoop, @unchecked Sendable {
     private(set) var now = Instant.zero
     private var timers: [(id: TimerID, at: Instant, work: () -> Void)] = []
     private var nextTimer: UInt64 = 0
+    /// The time that the current iteration has taken so far. `now` includes that time only after `advance`.
+    var iterationTime = Duration.zero
 
+    var clock: Instant { now + iterationTime }
     var wallTime: Timestamp { Timestamp(now.nanoseconds / 1_000_000) }
     var isCurrent: Bool { true }
     var armedCount: Int { timers.count }
@@ -30,6 +33,7 @@ final class ManualLoop: EventLoop, @unchecked Sendable {
 
     /// Advances the clock by `duration` and runs the timers that become due.
     func advance(_ duration: Duration) {
+        now = now + exchange(&iterationTime, with: .zero)
         let end = now + duration
         while let next = timers.filter({ $0.at <= end }).min(by: { $0.at < $1.at }) {
             timers.removeAll { $0.id == next.id }
