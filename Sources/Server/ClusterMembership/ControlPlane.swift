@@ -90,7 +90,7 @@ package final class ControlPlane {
         let publisher = MetadataPublisher(node: node, shards: shards)
         self.publisher = publisher
         publisher.listenerShard = listenerShard
-        publisher.storedEnd = quorum.raft.log.end
+        publisher.storedEnd = quorum.raft.log.position
         let interval = node.configuration.snapshotInterval
         snapshots = SnapshotGenerator(
             loop: node.world.metadataLoop, store: quorum,

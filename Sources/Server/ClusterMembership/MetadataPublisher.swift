@@ -70,9 +70,11 @@ package final class MetadataPublisher {
     private var hasACLChanges = true
     /// True if replayed SCRAM credential changes have not been published to the shards yet.
     private var hasNewCredentials = true
-    /// The end offset of the metadata log at startup. Until replay reaches it, the SCRAM credentials that the shards
+    /// The end of the metadata log at startup. Until replay reaches it, the SCRAM credentials that the shards
     /// loaded at startup are newer than the replayed ones.
-    var storedEnd = Offset.zero
+    var storedEnd = OffsetAndEpoch(offset: .zero, epoch: .zero)
+    /// True once replay has reached `storedEnd`, or a later term that has replaced the end of the stored log.
+    private(set) var hasReplayedStoredLog = false
     /// True once the quorum has delivered committed metadata records. Until then, the metadata loaded from disk may
     /// lack recent ACLs.
     private var hasReceivedCommits = false
@@ -117,6 +119,11 @@ package final class MetadataPublisher {
                 "metadata replay failed at \(position.lastOffset.rawValue): \(error)")
         }
         replayedOffset = position.lastOffset
+        if replayedOffset.next >= storedEnd.offset
+            || position.term.rawValue > storedEnd.epoch.rawValue
+        {
+            hasReplayedStoredLog = true
+        }
         node.replicaHistory.record(records, image: replay.latest, node: node.configuration.nodeID)
         hasACLChanges = hasACLChanges || records.contains(where: \.changesAcls)
         if records.contains(where: {
@@ -195,8 +202,7 @@ package final class MetadataPublisher {
             return
         }
         // A controller-only node publishes while it replays its log, which may contain outdated configs.
-        if !replay.isInTransaction, node.configuration.isBroker || replayedOffset.next >= storedEnd
-        {
+        if !replay.isInTransaction, node.configuration.isBroker || hasReplayedStoredLog {
             dynamicConfigs.publish(replay.published)
         }
         guard !dynamicConfigs.isHolding else { return }
@@ -253,7 +259,7 @@ package final class MetadataPublisher {
     /// and while its first records are replicated.
     private func publishCredentials() {
         guard node.authConfig.needsCredentials, hasReceivedCommits, hasNewCredentials,
-            !replay.isInTransaction, replayedOffset.next >= storedEnd,
+            !replay.isInTransaction, hasReplayedStoredLog,
             !replay.published.finalizedFeatures.isEmpty
         else { return }
         hasNewCredentials = false

@@ -81,6 +81,19 @@ struct MetadataPublisherTests {
         return [.topic(topic), .partition(partition)]
     }
 
+    /// SCRAM credentials and a controller's dynamic configs are published only after the replay of the stored log.
+    @Test(arguments: [(98, 1, false), (99, 1, true), (50, 2, true)] as [(Int64, Int32, Bool)])
+    func
+        `the replay of the stored log ends at its end offset, or with a term that has truncated it`(
+            offset: Int64, term: Int32, isReplayed: Bool
+        )
+    {
+        publisher.storedEnd = OffsetAndEpoch(offset: 100, epoch: LeaderEpoch(1))
+        let end = MetadataPosition(lastOffset: Offset(offset), term: Term(term), timestamp: .none)
+        publisher.committed([], endingAt: end)
+        #expect(publisher.hasReplayedStoredLog == isReplayed)
+    }
+
     @Test func `a log is kept if its topic was created after the loaded metadata snapshot`() {
         publisher.loadSnapshot([], endingAt: position(10))
         #expect(shard.replicaManager.partitions[key] != nil)
