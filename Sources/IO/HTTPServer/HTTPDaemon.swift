@@ -85,7 +85,8 @@ internal import Telemetry
                 result.get(), verifiesClients: requiresClientCertificate)
             log?.info("certificatesReloaded", ["listener": "HTTPS"])
         } catch {
-            log?.error("certificateReloadFailed", ["listener": "HTTPS", "cause": error.description])
+            log?.error(
+                "certificateReloadFailed", ["listener": "HTTPS", "cause": error.description])
         }
     }
 

@@ -147,7 +147,7 @@ public final class DynamicBrokerConfig: Sendable {
     ) throws(StartError) -> NodeConfiguration {
         do throws(InvalidConfiguration) {
             return try base.applyingListenerConfigs(
- of: settings, renewedSecrets: state.withLock { $0.renewedSecrets })
+                of: settings, renewedSecrets: state.withLock { $0.renewedSecrets })
         } catch {
             throw StartError(configs.message(for: error.problems))
         }
