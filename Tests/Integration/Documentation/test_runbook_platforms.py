@@ -101,7 +101,7 @@ class Platforms(unittest.TestCase):
     def test_the_functions_for_kubernetes_use_the_resources_and_the_paths_of_the_chart(self):
         platform = Platform("Kubernetes", kubectl="pod/martlet-1", helm="")
         manifests = render({})
-        (stateful_set,), (config_map,) = of_kind(manifests, "StatefulSet"), of_kind(manifests, "ConfigMap")
+        (stateful_set,), (config_map, _) = of_kind(manifests, "StatefulSet"), of_kind(manifests, "ConfigMap")
         name, (container,) = stateful_set["metadata"]["name"], stateful_set["spec"]["template"]["spec"]["containers"]
         start = config_map["data"]["start"]
         self.assertEqual(platform.config, setting(start, "properties"))

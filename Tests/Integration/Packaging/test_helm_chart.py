@@ -33,7 +33,8 @@ SERVICE = f"martlet.{DOMAIN}"
 def documented_values():
     """Returns the example values of docs/kubernetes.md, merged."""
     blocks = re.findall(r"```yaml\n(.*?)```", read(os.path.join(ROOT, "docs", "kubernetes.md")), re.S)
-    return {key: value for block in blocks for key, value in yaml.safe_load(block).items()}
+    documents = [yaml.safe_load(block) for block in blocks]
+    return {key: value for document in documents if "kind" not in document for key, value in document.items()}
 
 
 @needs_helm
@@ -58,7 +59,7 @@ class Rendering(unittest.TestCase):
                 selected[each["kind"], each["metadata"]["name"]] = [
                     name for name, labels in pods.items() if matches(selector.get("matchLabels", selector), labels)
                 ]
-        brokers, controllers = ["martlet"], ["martlet-controller"]
+        brokers, controllers, workers = ["martlet"], ["martlet-controller"], ["martlet-connect"]
         self.assertEqual(
             selected,
             {
@@ -67,11 +68,13 @@ class Rendering(unittest.TestCase):
                 ("PodDisruptionBudget", "martlet"): brokers,
                 ("PodDisruptionBudget", "martlet-controller"): controllers,
                 ("Service", "martlet"): brokers,
-                ("Service", "martlet-headless"): brokers + controllers,
+                ("Service", "martlet-headless"): workers + brokers + controllers,
+                ("StatefulSet", "martlet-connect"): workers,
+                ("Service", "martlet-connect"): workers,
                 ("Service", "martlet-0-external"): brokers,
                 ("Service", "martlet-1-external"): [],
                 ("Service", "martlet-2-external"): [],
-                ("PodMonitor", "martlet"): brokers + controllers,
+                ("PodMonitor", "martlet"): workers + brokers + controllers,
             },
         )
 
@@ -135,6 +138,7 @@ class Rendering(unittest.TestCase):
                 9095: "everyone",
             },
         )
+        self.assertEqual(sources(values | {"networkPolicy": {"connect": policy["clients"]}})[8083], policy["clients"])
         self.assertEqual(of_kind(render({"networkPolicy": {"enabled": False}}), "NetworkPolicy"), [])
 
     def test_the_console_is_exposed_only_with_sasl_or_on_request(self):
@@ -166,6 +170,14 @@ class Rendering(unittest.TestCase):
         self.assertEqual(template({"replicas": 4}), template({}))
         self.assertNotEqual(template({"config": {"num.partitions": 2}}), template({}))
 
+    def test_each_change_of_the_declared_resources_gives_a_new_job_and_restarts_no_broker(self):
+        files = {"files": {"shop": "a"}}
+        variants = [files, {"files": {"shop": "b"}}, files | {"arguments": ["--yes"]}, files]
+        releases = [render({"apply": variant}) for variant in variants]
+        names = [of_kind(release, "Job")[0]["metadata"]["name"] for release in releases]
+        self.assertEqual((len(set(names)), names[0]), (3, names[-1]))
+        self.assertEqual(of_kind(releases[0], "StatefulSet"), of_kind(releases[1], "StatefulSet"))
+
     def test_values_with_which_the_cluster_cannot_start_are_rejected(self):
         for values, message in [
             ({"replicas": 2}, "below controllers.replicas"),
@@ -174,6 +186,8 @@ class Rendering(unittest.TestCase):
             ({"sasl": {"enabled": True}}, "needs sasl.secretName"),
             ({"sasl": {"mechanism": "PLAIN"}}, "must be SCRAM"),
             ({"external": {"enabled": True}}, "for each broker"),
+            (documented_values() | {"connect": {"enabled": True, "restUsers": []}}, "at least one user"),
+            ({"apply": {"files": {"shop": {"yaml": "text"}}}}, "name that has no dot"),
             ({"restore": {"url": "s3://b/p"}}, "needs restore.time"),
             ({"restore": {"url": "s3://b/p", "time": "t"}, "backup": {"url": "s3://b/p"}}, "new location"),
         ]:
@@ -265,6 +279,7 @@ class Pods(unittest.TestCase):
             return response.read().decode()
 
     def assert_console_lists_topic(self, url, context=None, **credentials):
+        """Returns a function that calls the console's API in the same session."""
         opener = urllib.request.build_opener(
             urllib.request.HTTPSHandler(context=context), urllib.request.HTTPCookieProcessor()
         )
@@ -282,6 +297,7 @@ class Pods(unittest.TestCase):
             )
         self.assertEqual(session["readOnly"], not credentials)
         self.assertIn("t", [topic["name"] for topic in call("topics")["topics"]])
+        return call
 
     @isolated
     def test_the_default_cluster_forms_and_keeps_its_records_when_pods_restart_with_new_addresses(self):
@@ -356,7 +372,7 @@ class Pods(unittest.TestCase):
 
     @isolated
     def test_the_documented_values_give_a_cluster_with_tls_sasl_racks_and_a_schema_registry(self):
-        pods = self.install(documented_values(), self.secrets())
+        pods = self.install(documented_values() | {"connect": {}}, self.secrets())
         self.start(pods)
         self.options = [
             "--command-config",
@@ -473,6 +489,20 @@ class Pods(unittest.TestCase):
         self.assert_records("a", "b")
 
     @isolated
+    def test_the_console_shows_the_backup_and_the_connect_workers(self):
+        values = {"replicas": 1, "controllers": {"replicas": 1}, "console": {"expose": True}}
+        values |= {"backup": {"url": f"file://{self.directory}/backup"}, "connect": {"enabled": True, "replicas": 1}}
+        backup, worker, broker = self.install(values)
+        self.start([broker])
+        self.tool("topics", "--create", "--topic", "t")
+        self.assertTrue(backup.start() and worker.start())
+        self.wait_for(lambda: "restorePointWritten" in read(backup.log))
+        self.wait_for(lambda: self.status(f"http://{worker.host}:8083/health") == 200)
+        call = self.assert_console_lists_topic(f"http://{SERVICE}:9644")
+        self.assertIsInstance(call("backup")["backup"]["ageMs"], int)
+        self.assertEqual([cluster.get("error") for cluster in call("connectors")["clusters"]], [None])
+
+    @isolated
     def test_a_broker_beyond_the_controllers_joins_the_cluster(self):
         pods = self.install({"replicas": 2, "controllers": {"replicas": 1}})
         self.start(pods)
@@ -481,9 +511,26 @@ class Pods(unittest.TestCase):
         self.assertRegex(self.tool("metadata-quorum", "describe", "--replication").stdout, r"(?m)^1\s.*Observer")
 
     @isolated
+    def test_a_pod_does_not_start_with_other_fixed_values_than_its_volume_has(self):
+        values = {"replicas": 1, "controllers": {"replicas": 1}}
+        (pod,) = self.install(values)
+        self.start([pod])
+        pod.delete()
+        for change in {"replicas": 3, "controllers": {"replicas": 3}}, {"clusterDomain": "example.com"}:
+            self.kubelet.manifests = render(values | change)
+            changed = Pod(self.kubelet, of_kind(self.kubelet.manifests, "StatefulSet")[0], 0)
+            write(changed.log, "")
+            changed.start()
+            self.addCleanup(changed.process.kill)
+            self.assertEqual(changed.process.wait(TIMEOUT), 1)
+            self.assertIn("cannot change after installation", read(changed.log))
+        self.kubelet.manifests = render(values)
+        self.start([pod])
+
+    @isolated
     def test_a_pod_names_the_missing_label_or_the_unusable_secret(self):
         secrets = self.secrets()
-        (pod, *_) = self.install(documented_values(), secrets)
+        (pod, *_) = self.install(documented_values() | {"connect": {}}, secrets)
         pod.node = "unlabelled"
         self.assertFalse(pod.start())
         self.assertIn(f"has no label {ZONE}", read(pod.log))

@@ -28,9 +28,9 @@ controllers:
     requests: {cpu: 100m, memory: 256Mi}
 
 storage:
-  # If false, a pod loses its data when it is deleted.
+  # If false, a pod loses its data when it is deleted. It cannot change after installation.
   persistent: true
-  # To raise the size after installation, follow the commands that `helm upgrade` prints.
+  # To raise the size after installation, follow the commands that `helm upgrade` prints, or docs/kubernetes.md.
   size: 50Gi
   # The default is the cluster's default storage class.
   className: ""
@@ -102,6 +102,8 @@ networkPolicy:
     - podSelector: {}
   # The sources that may use an exposed console, such as an Ingress controller.
   console: []
+  # The sources that may use the REST API of Connect, in addition to the console.
+  connect: []
   # The sources that may scrape the metrics, which contain the names of topics, groups and users.
   metrics:
     - namespaceSelector: {}
@@ -128,6 +130,35 @@ restore:
   time: ""
   # Further arguments, such as --accept-loss.
   arguments: []
+
+# A Job runs `martlet apply` after each installation and upgrade, if there are files.
+apply:
+  # The text of each file with KafkaTopic and KafkaUser resources: --set-file apply.files.shop=resources/shop.yaml
+  files: {}
+  # The secrets that contain the passwords of the declared users.
+  secretNames: []
+  # Further arguments, such as --prune or --yes. Without --yes, the Job fails if a change needs consent.
+  arguments: []
+  # The number of retries, and the time limit, which includes the wait for the cluster.
+  backoffLimit: 4
+  activeDeadlineSeconds: 86400
+  resources:
+    requests: {cpu: 100m, memory: 128Mi}
+
+connect:
+  # Runs a cluster of Connect workers.
+  enabled: false
+  replicas: 2
+  # With sasl.enabled, the user with which the workers and their connectors log in to the brokers. It needs ACLs.
+  user: connect
+  # With sasl.enabled, the users of the REST API. sasl.secretName must contain these users and `user`.
+  restUsers: [admin]
+  # Entries for the workers' properties. They override the chart's.
+  config: {}
+  # Environment variables, for example with the passwords that connectors read through a config provider.
+  env: []
+  resources:
+    requests: {cpu: 100m, memory: 512Mi}
 
 balancer:
   # Moves replicas to new brokers, and rebuilds those of a broker that stays dead.

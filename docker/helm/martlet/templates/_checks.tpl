@@ -29,21 +29,31 @@
 {{- if and .Values.restore.url (eq .Values.restore.url .Values.backup.url) -}}
   {{- fail "backup.url equals restore.url. Use a new location for the backup of the restored cluster." -}}
 {{- end -}}
-{{- /* Nodes with different static voters could elect two leaders. */ -}}
-{{- with lookup "v1" "ConfigMap" .Release.Namespace (include "martlet.name" .) -}}
-  {{- if ne .data.quorum (include "martlet.quorum" $) -}}
-    {{- fail "clusterId, clusterDomain, controllers.replicas and controllers.dedicated cannot change after installation. Restore their values." -}}
+{{- if and .Values.connect.enabled .Values.sasl.enabled (not .Values.connect.restUsers) -}}
+  {{- fail "connect.restUsers needs at least one user of sasl.secretName, because the REST API requires a login." -}}
+{{- end -}}
+{{- range $file, $content := .Values.apply.files -}}
+  {{- if not (kindIs "string" $content) -}}
+    {{- fail (printf "apply.files.%s must be the text of a file. Use --set-file apply.files.NAME=PATH, with a name that has no dot." $file) -}}
+  {{- end -}}
+{{- end -}}
+{{- /* files/start enforces this rule. `lookup` only reports the error earlier, and finds nothing in `helm template`. */ -}}
+{{- with lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-identity" (include "martlet.name" .)) -}}
+  {{- if ne .data.identity (include "martlet.identity" $) -}}
+    {{- fail "clusterId, clusterDomain, controllers.replicas, controllers.dedicated and storage.persistent cannot change after installation. Restore their values." -}}
   {{- end -}}
 {{- end -}}
 {{- end }}
 
-{{- define "martlet.quorum" -}}
-{{ include "martlet.clusterId" . }} {{ include "martlet.voters" . }}
+{{/* The values that cannot change after installation. Nodes with different static voters could elect two leaders. */}}
+{{- define "martlet.identity" -}}
+clusterId={{ include "martlet.clusterId" . }} persistent={{ .Values.storage.persistent }} voters={{ include "martlet.voters" . }}
 {{- end }}
 
 {{/*
-Fails for a change of a pool's volumes, because Kubernetes rejects every change of a StatefulSet's volume claim
-templates with an error that names no remedy. The argument has `root` and `pool`, as in statefulsets.yaml.
+Fails with a remedy for a change of a pool's volumes. Kubernetes rejects every change of a StatefulSet's volume claim
+templates, also if they come from `helm template`, but its error names no remedy. The argument has `root` and `pool`, as
+in statefulsets.yaml.
 */}}
 {{- define "martlet.checkVolumes" -}}
 {{- $pool := .pool -}}

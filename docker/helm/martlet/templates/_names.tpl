@@ -9,6 +9,15 @@
 {{ include "martlet.name" . }}-headless.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{/* The DNS name of the Service that leads to any ready broker. */}}
+{{- define "martlet.serviceHost" -}}
+{{ include "martlet.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{- end }}
+
+{{- define "martlet.connectURL" -}}
+{{ ternary "https" "http" .Values.tls.enabled }}://{{ include "martlet.name" . }}-connect.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}:8083
+{{- end }}
+
 {{- define "martlet.selectorLabels" -}}
 app.kubernetes.io/name: martlet
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

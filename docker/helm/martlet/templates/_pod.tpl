@@ -4,25 +4,11 @@
 {{- with .root -}}
 {{- $findsRack := and .Values.rack.enabled $pool.isBroker -}}
 {{- $selector := include "martlet.selectorLabels" . | fromYaml | merge (dict "app.kubernetes.io/component" $pool.component) -}}
-serviceAccountName: {{ include "martlet.name" . }}
-automountServiceAccountToken: false
-enableServiceLinks: false
-terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
-securityContext:
-  {{- toYaml .Values.podSecurityContext | nindent 2 }}
-{{- range $key, $value := pick .Values "priorityClassName" "nodeSelector" "tolerations" "affinity" }}
-{{- if $value }}
-{{ dict $key $value | toYaml }}
-{{- end }}
-{{- end }}
-{{- with .Values.image.pullSecrets }}
-imagePullSecrets:
-  {{- range . }}
-  - name: {{ . }}
-  {{- end }}
-{{- end }}
-{{- if not .Values.affinity }}
+{{ include "martlet.podSettings" . }}
 affinity:
+{{- if .Values.affinity }}
+  {{- toYaml .Values.affinity | nindent 2 }}
+{{- else }}
   podAntiAffinity:
     preferredDuringSchedulingIgnoredDuringExecution:
       - weight: 100
@@ -83,7 +69,8 @@ containers:
   {{- include "martlet.container" (dict "root" . "pool" $pool) | nindent 2 }}
 volumes:
   - {name: config, configMap: {name: {{ include "martlet.name" . }}}}
-  {{- /* The generated configuration contains the private key and passwords, so it stays in memory. */}}
+  - {name: identity, configMap: {name: {{ include "martlet.name" . }}-identity}}
+  {{- /* The generated configuration contains passwords, so it stays in memory. */}}
   - {name: runtime, emptyDir: {medium: Memory, sizeLimit: 8Mi}}
   {{- if not .Values.storage.persistent }}
   - {name: data, emptyDir: {}}
@@ -107,6 +94,27 @@ volumes:
   {{- end }}
   {{- with .Values.extraVolumes }}
   {{- toYaml . | nindent 2 }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The part of the specification that the pods of nodes and of clients share. */}}
+{{- define "martlet.podSettings" -}}
+serviceAccountName: {{ include "martlet.name" . }}
+automountServiceAccountToken: false
+enableServiceLinks: false
+terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+securityContext:
+  {{- toYaml .Values.podSecurityContext | nindent 2 }}
+{{- range $key, $value := pick .Values "priorityClassName" "nodeSelector" "tolerations" }}
+{{- if $value }}
+{{ dict $key $value | toYaml }}
+{{- end }}
+{{- end }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - name: {{ . }}
   {{- end }}
 {{- end }}
 {{- end }}
@@ -161,16 +169,15 @@ securityContext:
 - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
 - {name: POD_DOMAIN, value: {{ include "martlet.podDomain" . | quote }}}
 - {name: CLUSTER_ID, value: {{ include "martlet.clusterId" . | quote }}}
+- {name: VOTERS, value: {{ include "martlet.voters" . | quote }}}
+- {name: IDENTITY, value: {{ include "martlet.identity" . | quote }}}
 - {name: FIRST_NODE_ID, value: {{ $pool.firstNodeId | quote }}}
 - {name: IS_BROKER, value: {{ $pool.isBroker | quote }}}
 - {name: CONTROLLER_COUNT, value: {{ $pool.controllerCount | quote }}}
 {{- if and .Values.external.enabled $pool.isBroker }}
 - {name: EXTERNAL_ADDRESSES, value: {{ join "," .Values.external.addresses | quote }}}
 {{- end }}
-{{- if .Values.sasl.enabled }}
-- {name: SASL_MECHANISM, value: {{ .Values.sasl.mechanism | quote }}}
-- {name: SASL_NODE_USER, value: {{ .Values.sasl.nodeUser | quote }}}
-{{- end }}
+{{ include "martlet.clientEnvironment" (dict "root" . "user" .Values.sasl.nodeUser) }}
 {{- with .Values.extraEnv }}
 {{- toYaml . | nindent 0 }}
 {{- end }}
@@ -179,6 +186,15 @@ securityContext:
 
 {{- define "martlet.nodeMounts" -}}
 - {name: data, mountPath: /var/lib/kafka/data}
+- {name: identity, mountPath: /mnt/identity, readOnly: true}
+{{ include "martlet.mounts" . }}
+{{- with .Values.extraVolumeMounts }}
+{{- toYaml . | nindent 0 }}
+{{- end }}
+{{- end }}
+
+{{/* The mounts that the pods of nodes and of clients share. */}}
+{{- define "martlet.mounts" -}}
 - {name: config, mountPath: /mnt/config, readOnly: true}
 - {name: runtime, mountPath: /mnt/runtime}
 {{- if .Values.tls.enabled }}
@@ -186,8 +202,5 @@ securityContext:
 {{- end }}
 {{- if .Values.sasl.enabled }}
 - {name: sasl, mountPath: /mnt/sasl, readOnly: true}
-{{- end }}
-{{- with .Values.extraVolumeMounts }}
-{{- toYaml . | nindent 0 }}
 {{- end }}
 {{- end }}

@@ -9,7 +9,6 @@
 log.dirs=/var/lib/kafka/data/logs
 http.listener={{ if include "martlet.exposesConsole" . }}0.0.0.0{{ else }}127.0.0.1{{ end }}:9644
 metrics.listener=0.0.0.0:9404
-controller.quorum.voters={{ include "martlet.voters" . }}
 controller.listener.names=CONTROLLER
 inter.broker.listener.name=INTERNAL
 listener.security.protocol.map=CLIENT:{{ $protocol }},INTERNAL:{{ $protocol }},EXTERNAL:{{ $protocol }},CONTROLLER:{{ $protocol }}
@@ -25,6 +24,12 @@ console.enable={{ .Values.console.enabled }}
 {{- /* The node's own `auto` would allow changes without a login on a loopback address. */}}
 console.allow.writes={{ ternary .Values.sasl.enabled .Values.console.allowWrites (eq (toString .Values.console.allowWrites) "auto") }}
 console.allowed.hosts={{ concat $hosts .Values.console.allowedHosts | join "," }}
+{{- if .Values.backup.url }}
+console.backup.url=http://{{ $name }}-backup-0.{{ include "martlet.podDomain" . }}:9404
+{{- end }}
+{{- if .Values.connect.enabled }}
+console.connect.urls={{ include "martlet.connectURL" . }}
+{{- end }}
 {{- if .Values.schemaRegistry.enabled }}
 schema.registry.listeners={{ ternary "https" "http" .Values.tls.enabled }}://0.0.0.0:8081
 schema.registry.allowed.hosts={{ concat $hosts .Values.schemaRegistry.allowedHosts | join "," }}
@@ -53,6 +58,23 @@ authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:{{ prepend .Values.sasl.superUsers .Values.sasl.nodeUser | join ";User:" }}
 {{- end }}
 {{- range $key, $value := .Values.config }}
+{{ $key }}={{ include "martlet.propertyValue" $value }}
+{{- end }}
+{{- end }}
+
+{{/* The part of a Connect worker's properties that all workers share. files/connect adds the rest. */}}
+{{- define "martlet.connectProperties" -}}
+bootstrap.servers={{ include "martlet.bootstrapServers" . }}
+group.id=connect
+{{- range $kind, $topic := dict "config" "connect-configs" "offset" "connect-offsets" "status" "connect-status" }}
+{{ $kind }}.storage.topic={{ $topic }}
+{{ $kind }}.storage.replication.factor={{ min 3 (int $.Values.replicas) }}
+{{- end }}
+{{- /* If certificates are the only authentication of the brokers, the REST API must not be a way around them. */}}
+{{- if and .Values.tls.enabled (not .Values.sasl.enabled) }}
+ssl.client.auth={{ .Values.tls.clientAuth }}
+{{- end }}
+{{- range $key, $value := .Values.connect.config }}
 {{ $key }}={{ include "martlet.propertyValue" $value }}
 {{- end }}
 {{- end }}

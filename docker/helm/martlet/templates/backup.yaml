@@ -1,12 +1,17 @@
 {{- if .Values.backup.url }}
 {{- $name := include "martlet.name" . }}
 {{- $backup := .Values.backup }}
-{{- $servers := list }}
-{{- range until (min 3 (int .Values.replicas) | int) }}
-{{- $servers = append $servers (printf "%s-%d.%s:9092" $name . (include "martlet.podDomain" $)) }}
+{{- $arguments := list
+  "--bootstrap-server" (include "martlet.bootstrapServers" .) "--to" $backup.url "--http-listener" "0.0.0.0:9404" }}
+{{- /* The backup stores nothing in `data`. `martlet backup drill` can use the volume for its temporary cluster. */}}
+{{- $mounts := list (dict "name" "data" "mountPath" "/var/lib/kafka/data") }}
+{{- $volumes := list (dict "name" "data" "emptyDir" dict) }}
+{{- with $backup.keySecretName }}
+{{- $arguments = append $arguments "--key-file=/mnt/backup-key/key" }}
+{{- $mounts = append $mounts (dict "name" "backup-key" "mountPath" "/mnt/backup-key" "readOnly" true) }}
+{{- $volumes = append $volumes (dict "name" "backup-key" "secret" (dict "secretName" .)) }}
 {{- end }}
-{{- $arguments := list "--bootstrap-server" (join "," $servers) "--to" $backup.url "--http-listener" "0.0.0.0:9404" }}
-{{- if $backup.keySecretName }}{{ $arguments = append $arguments "--key-file=/mnt/backup-key/key" }}{{ end }}
+{{- $container := dict "ports" (list (dict "name" "metrics" "containerPort" 9404)) "resources" $backup.resources }}
 # A StatefulSet never runs two pods of the same ordinal, and only one backup may write to a location.
 apiVersion: apps/v1
 kind: StatefulSet
@@ -26,71 +31,8 @@ spec:
       {{- include "martlet.selectorLabels" . | nindent 6 }}
       app.kubernetes.io/component: backup
   template:
-    metadata:
-      labels:
-        {{- include "martlet.selectorLabels" . | nindent 8 }}
-        app.kubernetes.io/component: backup
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-      annotations:
-        checksum/config: {{ .Files.Get "files/backup" | sha256sum | quote }}
-        {{- with .Values.podAnnotations }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-    spec:
-      serviceAccountName: {{ $name }}
-      automountServiceAccountToken: false
-      enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
-      securityContext:
-        {{- toYaml .Values.podSecurityContext | nindent 8 }}
-      {{- range $key, $value := pick .Values "priorityClassName" "nodeSelector" "tolerations" }}
-      {{- if $value }}
-      {{- dict $key $value | toYaml | nindent 6 }}
-      {{- end }}
-      {{- end }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - name: {{ . }}
-        {{- end }}
-      {{- end }}
-      containers:
-        - name: backup
-          {{- include "martlet.image" . | nindent 10 }}
-          command: {{ concat (list "bash" "/mnt/config/backup") $arguments $backup.arguments | toStrings | toJson }}
-          env:
-            - {name: SECURITY_PROTOCOL, value: {{ include "martlet.securityProtocol" . | quote }}}
-            - {name: SASL_MECHANISM, value: {{ .Values.sasl.mechanism | quote }}}
-            - {name: SASL_NODE_USER, value: {{ .Values.sasl.nodeUser | quote }}}
-            {{- with $backup.env }}
-            {{- toYaml . | nindent 12 }}
-            {{- end }}
-          ports:
-            - {name: metrics, containerPort: 9404}
-          resources:
-            {{- toYaml $backup.resources | nindent 12 }}
-          volumeMounts:
-            {{- include "martlet.nodeMounts" . | nindent 12 }}
-            {{- if $backup.keySecretName }}
-            - {name: backup-key, mountPath: /mnt/backup-key, readOnly: true}
-            {{- end }}
-      volumes:
-        - {name: config, configMap: {name: {{ $name }}}}
-        - {name: runtime, emptyDir: {medium: Memory, sizeLimit: 8Mi}}
-        {{- /* The backup stores nothing here. `martlet backup drill` can use the volume for its temporary cluster. */}}
-        - {name: data, emptyDir: {}}
-        {{- if .Values.tls.enabled }}
-        - {name: tls, secret: {secretName: {{ .Values.tls.secretName | quote }}}}
-        {{- end }}
-        {{- if .Values.sasl.enabled }}
-        - {name: sasl, secret: {secretName: {{ .Values.sasl.secretName | quote }}}}
-        {{- end }}
-        {{- with $backup.keySecretName }}
-        - {name: backup-key, secret: {secretName: {{ . | quote }}}}
-        {{- end }}
-        {{- with .Values.extraVolumes }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
+    {{- include "martlet.clientPod" (dict
+      "root" . "component" "backup" "arguments" (concat $arguments $backup.arguments) "user" .Values.sasl.nodeUser
+      "env" $backup.env "container" $container
+      "mounts" (concat $mounts .Values.extraVolumeMounts) "volumes" (concat $volumes .Values.extraVolumes)) | nindent 4 }}
 {{- end }}

@@ -13,7 +13,7 @@ spec:
       {{- include "martlet.selectorLabels" . | nindent 6 }}
   policyTypes: [Ingress]
   ingress:
-    # The nodes may reach each other on all ports.
+    # The pods of the release may reach each other on all ports.
     - from:
         - podSelector:
             matchLabels:
@@ -33,6 +33,12 @@ spec:
         {{- toYaml $policy.console | nindent 8 }}
       ports:
         - {port: 9644}
+    {{- end }}
+    {{- if and $policy.connect .Values.connect.enabled }}
+    - from:
+        {{- toYaml $policy.connect | nindent 8 }}
+      ports:
+        - {port: 8083}
     {{- end }}
     {{- with $policy.metrics }}
     - from:

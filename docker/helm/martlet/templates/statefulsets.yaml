@@ -42,7 +42,7 @@ spec:
         {{- end }}
       annotations:
         # A change of the configuration restarts the pods one at a time.
-        checksum/config: {{ print (include "martlet.properties" $) ($.Files.Glob "files/*").AsConfig | sha256sum | quote }}
+        checksum/config: {{ print (include "martlet.properties" $) ($.Files.Glob "files/{start,client-settings,find-rack}").AsConfig | sha256sum | quote }}
         {{- with $.Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
@@ -72,10 +72,8 @@ metadata:
     {{- include "martlet.labels" $ | nindent 4 }}
 spec:
   maxUnavailable: {{ $.Values.podDisruptionBudget.maxUnavailable }}
-  {{- if semverCompare ">=1.27.0-0" $.Capabilities.KubeVersion.Version }}
-  # A pod that never becomes ready must not block the drain of its node.
-  unhealthyPodEvictionPolicy: AlwaysAllow
-  {{- end }}
+  # The default unhealthyPodEvictionPolicy evicts a pod that is not ready only while the other pods meet this budget.
+  # AlwaysAllow would stop writes, because a pod that is catching up is already in some ISRs and votes in the quorum.
   selector:
     matchLabels:
       {{- include "martlet.selectorLabels" $ | nindent 6 }}
