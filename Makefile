@@ -451,8 +451,8 @@ kubernetes:
 	fi
 
 # Docker's own packages contain containerd, and conflict with Debian's package of it.
-kubernetes-test: EXTENDED_PACKAGES += containernetworking-plugins conntrack iptables $(if $(shell command -v containerd),,containerd)
-kubernetes-test: all-packages python helm kubernetes ## test the Helm chart on a real kubelet, as root; BINARY=path skips compiling, TESTS=names
+kubernetes-test: EXTENDED_PACKAGES += containernetworking-plugins conntrack iptables jq $(if $(shell command -v containerd),,containerd)
+kubernetes-test: all-packages python helm seaweedfs kubernetes ## test the Helm chart on a real kubelet, as root; BINARY=path skips compiling, TESTS=names
 	@docker info >/dev/null 2>&1 || { echo "No container engine is running. Start Docker first." >&2; exit 1; }
 	$(MAKE) docker-image IMAGE=martlet-test
 	docker save --output $(BUILD)/martlet-test.tar martlet-test:latest

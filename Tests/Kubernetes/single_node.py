@@ -19,7 +19,7 @@ from support.security.certificates import Certificates
 
 NODE_ADDRESS, ZONE = "10.99.0.1", "zone-a"
 POD_NETWORK, SERVICE_NETWORK = "10.244.0.0/24", "10.96.0.0/16"
-VOLUME_COUNT = 17
+VOLUME_COUNT = 40
 TIMEOUT = 300
 # The kubelet changes these settings for the whole machine, unless they already have these values.
 KERNEL_SETTINGS = {

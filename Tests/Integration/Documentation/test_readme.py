@@ -31,7 +31,8 @@ class Pages(unittest.TestCase):
             os.path.relpath(path, ROOT) for path in glob.glob(os.path.join(ROOT, "docs", "**", "*.md"), recursive=True)
         ]
         tests = ""
-        for path in glob.glob(os.path.join(ROOT, "Tests", "Integration", "*", "test_*.py")):
+        modules = glob.glob(os.path.join(ROOT, "Tests", "Integration", "*", "test_*.py"))
+        for path in [*modules, os.path.join(ROOT, "Tests", "Kubernetes", "test_chart.py")]:
             with open(path) as file:
                 tests += file.read()
         for page in pages:
