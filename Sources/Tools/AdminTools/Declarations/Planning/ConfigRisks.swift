@@ -23,9 +23,9 @@ enum ConfigRisks {
         let policyEdit = edits.first { $0.key == "cleanup.policy" }
         let oldPolicy = SettingKind.entries(effective["cleanup.policy"] ?? "")
         let policy = policyEdit.map { SettingKind.entries($0.new ?? "compact,delete") } ?? oldPolicy
-        let isFenced = MirroredTopicState.fence.allSatisfy { effective[$0.key] == $0.value }
+        let isFenced = SwitchFence { effective[$0] } != nil
         return edits.compactMap { edit in
-            if isFenced, MirroredTopicState.fence[edit.key] != nil, edit.new != edit.old {
+            if isFenced, SwitchFence.configNames.contains(edit.key), edit.new != edit.old {
                 return "a mirror's switch has made the topic read-only with \(edit.key), and a "
                     + "failback discards the records that are written here"
             }
