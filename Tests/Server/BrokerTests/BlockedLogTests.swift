@@ -3,6 +3,7 @@ import LogStorage
 import Model
 import Ports
 import Records
+import Replication
 import TestSupport
 import Testing
 
@@ -15,7 +16,8 @@ struct BlockedLogTests {
     private func result(of part: PartitionProduceRequest, in replica: VirtualReplica) -> ErrorCode?
     {
         var error: ErrorCode?
-        replica.partition.blockAppends()
+        replica.partition.lifecycle.buildStarted(from: .ownLog)
+        #expect(replica.partition.blockAppends())
         replica.shard.appender.produce(
             [part], .all, version: 13, deadline: replica.loop.now + .seconds(30),
             for: ProduceOperation(partCount: 1) { error = $0[0].error })

@@ -72,7 +72,7 @@ struct CorruptionReportTests {
     }
 
     @Test func `a corrupt range stays in the report while its repair is retried`() {
-        partition.markAllUnrepaired()
+        partition.markUnrepaired(at: 1)
         partition.addCorruptRange(CorruptRange(from: 1, to: 2, isSuspected: true))
         #expect(partition.corruptRanges.map(\.isUnrepaired) == [false])
         #expect(summaryAfterRefresh() == Self.line)
