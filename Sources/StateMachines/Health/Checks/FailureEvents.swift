@@ -20,7 +20,7 @@ package enum FailureEvents {
         requestRejected tlsHandshakeFailed
         """,
         .task: """
-        certificateReloadFailed secretFileReloadFailed \
+        certificateReloadFailed metadataLoopHung removalRefused secretFileReloadFailed \
         childProcessFailed conflictingLeaders deadLettersDropped duplicateControllerID foreignRemoteSegment \
         futureLogRenameFailed groupLoadFailed journalOpenFailed jwksReloadFailed logCompactionFailed \
         logEndsBeforeRemoteSegments logOpenFailed lostRecordsReportFailed metadataOlderThanLog \

@@ -81,8 +81,8 @@ extension Remedy {
     )
 
     static let completeSwitch = keepingData(
-        "if the mirror's destination shows the topics as STOPPED, repeat --switch there and point the clients at "
-            + "that cluster; after a --stop, mirror that cluster here or delete the topics here")
+        "if the mirror's destination shows the topics as STOPPED, repeat the switch there and point the clients at "
+            + "that cluster; after a failover, mirror that cluster here or delete the topics here")
 
     static func removeFence(of topic: Identifier) -> Remedy {
         .keepingData(

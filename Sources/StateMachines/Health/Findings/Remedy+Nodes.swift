@@ -161,7 +161,7 @@ extension Remedy {
     )
 
     static let repeatWithGroupPermission = keepingData(
-        "repeat the check, with a longer --timeout-ms or with a principal that has the Describe permission on the "
+        "repeat the check, with a longer timeout or with a principal that has the Describe permission on the "
             + "groups")
 
     static func reachController(_ id: BrokerID) -> Remedy {

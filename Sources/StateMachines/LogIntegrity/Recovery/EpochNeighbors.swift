@@ -36,7 +36,11 @@ public struct EpochNeighbors: Sendable {
             return next ?? previous >= previous ? corrupt : .stale
         }
         guard epoch >= .none else { return corrupt }
-        guard let next, next < epoch else { return .plausible }
+        guard let next, next != epoch else { return .plausible }
+        if next > epoch {
+            // Without a preceding batch, only the checkpoint can show whether the next batch begins a new epoch.
+            return previous == nil && checkpointed == next ? corrupt : .plausible
+        }
         // Corruption has either raised the leader epoch of this batch, or lowered the leader epoch of the next batch.
         let isConfirmed =
             checkpointed == epoch || previous ?? next > next || following.dropFirst().first == epoch
