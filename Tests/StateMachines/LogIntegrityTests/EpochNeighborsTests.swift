@@ -42,7 +42,7 @@ struct EpochNeighborsTests {
         let table: [([Int32], Int32, [Int: Verdict])] = [
             ([3, 1], 3, [1: .corrupt(original: 3)]),
             ([3, 1], 1, [0: .corrupt(original: 1)]),
-            ([1, 3], 3, [:]),
+            ([1, 3], 3, [0: .corrupt(original: 3)]),
             ([1, 3], 1, [:]),
             ([1, 3], 2, [:]),
         ]
