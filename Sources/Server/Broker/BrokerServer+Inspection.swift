@@ -173,7 +173,8 @@ extension BrokerServer {
             hasOfflineDirectory: shard.replicaManager.storage.hasOffline)
     }
 
-    /// Passes each decision of the shard on `loop` about a removal of records to `observer`. Call only on that loop.
+    /// Calls `observer` whenever a replica on `loop` decides whether to remove records from its log. Call this method
+    /// only on that event loop.
     public func observeRemovals(
         on loop: any EventLoop,
         _ observer:

@@ -4,7 +4,7 @@ package import Model
 internal import WireMessages
 
 extension BrokerLifecycleManager {
-    /// The part of the metadata loop's state that heartbeats report.
+    /// The broker's progress in applying the cluster metadata, which BrokerHeartbeat requests report to the controller.
     struct MetadataProgress: Sendable {
         /// The metadata offset that all shards have applied. The offset that the quorum loop has fetched would let a
         /// fenced broker regain its lease while it still leads partitions that it has lost.

@@ -13,7 +13,7 @@ public final class TransactionHistory {
         var outcome = Outcome.open
         let values: [String]
         let transactionalID: String
-        /// True if a power loss may have removed records before the transaction's markers synced them.
+        /// True if a power loss may have removed some of the transaction's records, because they were not synced yet.
         var mayBeIncomplete = false
     }
 

@@ -78,7 +78,8 @@ public struct ReplicaLifecycle: Equatable, Sendable {
 
     // MARK: Truncations
 
-    /// Records that records are being set aside for a truncation. The replica must not be paused.
+    /// Marks the start of a truncation, during which the broker sets the truncated records aside. No swap and no other
+    /// truncation may be in progress.
     public mutating func truncationStarted() {
         precondition(!isPaused, "a truncation must wait for a swap and for another truncation")
         state = .truncating(whileBuilding: source)

@@ -36,7 +36,8 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Checks the parts of an idle source that must be polled. `then` receives true if they have not changed.
+    /// Polls an idle source cluster for changes that its Fetch responses do not show. `then` receives true if the
+    /// source cluster has not changed.
     func pollIdleSource(_ topology: ClusterTopology, then: @escaping (_ isUnchanged: Bool) -> Void)
     {
         guard let idle = idleSource, idle.topology == topology else { return then(false) }

@@ -21,7 +21,7 @@ final class SourceScan {
         var hasOneTable = false
     }
 
-    /// The keys that a repair compares again, as a check has found them.
+    /// The record keys that a table check could not confirm. A repair compares the rows with these keys again.
     struct RepairScope {
         /// The keys that differ or are undecided.
         var keys = KeyFilter()
@@ -44,7 +44,7 @@ final class SourceScan {
     /// records as payloads.
     private let repair: RepairScope?
     private var topics: [String: ScannedTopic] = [:]
-    /// The index of each topic whose rows were first compared by their bytes.
+    /// By topic, the index with which the check compares table rows and records as bytes, without decoding them.
     private(set) var indexes: [String: EncodedRowIndex]
     private var rangesBeforeWindow = TopicScanner.OffsetRanges()
     private var positions: [TopicPartition: Offset] = [:]

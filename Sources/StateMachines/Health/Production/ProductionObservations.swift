@@ -51,7 +51,7 @@ struct ListenerSecurity {
             ?? configs["ssl.client.auth"]
     }
 
-    /// Returns the listeners that the configs with these names list, such as `listeners`, sorted by name.
+    /// Returns the listeners, sorted by name, that appear in the given broker settings, such as `listeners`.
     static func all(listedIn settings: String..., of configs: [String: String])
         -> [ListenerSecurity]
     {

@@ -44,7 +44,7 @@ struct ResourceField {
             at: FileLocation(path: location.path, line: line))
     }
 
-    /// Returns the fields of a mapping.
+    /// Returns the entries of this field's YAML mapping, or no entries if the field is absent.
     func entries() throws(FieldError) -> [(key: String, field: ResourceField)] {
         guard isPresent else { return [] }
         guard case .mapping(let entries) = value else { throw error("must be a mapping.") }
