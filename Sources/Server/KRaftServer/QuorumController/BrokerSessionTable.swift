@@ -41,7 +41,7 @@ package final class BrokerSessionTable: Sendable {
     }
 
     private struct Session: Equatable {
-        /// The lease that heartbeat responses may grant to the broker, or nil while the broker's session is closed.
+        /// The heartbeat response that the quorum loop may repeat, or nil while the broker's session is closed.
         var grant: Grant?
         var queuedCount = 0
         /// The number of queued heartbeats that request a change.
