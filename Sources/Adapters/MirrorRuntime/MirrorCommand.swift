@@ -12,17 +12,17 @@ internal import Ports
 internal import ServerCore
 internal import Telemetry
 
-/// The execution of one command on the broker that has received it. The command first makes all checks, and then
+/// The execution of one mirror command on the broker that has received it. The command first makes all checks, and then
 /// submits one atomic change, so a rejected command changes nothing.
 final class MirrorCommand {
     typealias SourceFactory = (ClusterMirrorDefinition, Identifier) throws(MirrorError) ->
         MirrorSource
 
-    /// The backoff before a retry. The controller rejects a change if a cut was stored after the change was derived,
-    /// and the command then derives the change again.
+    /// The backoff before a retry. The controller rejects a change if a failover cut was stored after the change was
+    /// derived, and the command then derives the change again.
     private static let conflictBackoff = Duration.milliseconds(20)
     private static let conflictTimeout = Duration.seconds(10)
-    /// The time for which a failover waits for the reports of all leaders, and the pause between two queries.
+    /// The time for which a failover waits for the progress reports of all leaders, and the pause between two queries.
     private static let leaderTimeout = Duration.seconds(10)
     private static let leaderBackoff = Duration.milliseconds(200)
 
@@ -32,7 +32,7 @@ final class MirrorCommand {
     private var completion: ((ClusterMirrorResult) -> Void)?
     private var result = ClusterMirrorResult()
     private var client: SourceCluster?
-    /// True if the command starts topics, and must then also start the topic of the schema registry.
+    /// True if this `--start` command must also start to mirror the schema registry's topic.
     private var impliesSchemas = false
 
     init(
@@ -149,7 +149,7 @@ final class MirrorCommand {
 
     // MARK: Definitions
 
-    /// Connects to the source, and calls `step` with the source's topology.
+    /// Connects to the source cluster, and calls `step` with the source's topology.
     private func connect(
         _ definition: ClusterMirrorDefinition,
         then step: @escaping (SourceCluster, ClusterTopology) throws(MirrorError) -> Void
@@ -259,7 +259,7 @@ final class MirrorCommand {
         }
     }
 
-    /// Compares the logs of the topics that both clusters have, and starts the selected topics.
+    /// Compares the logs of the topics that both clusters have, and starts to mirror the selected topics.
     private func start(
         _ configs: [Identifier: SourceTopicConfigs], with client: SourceCluster,
         in topology: ClusterTopology
@@ -311,8 +311,8 @@ final class MirrorCommand {
         throw MirrorError((["Nothing has changed. \(rejection)"] + summary).joined(separator: "\n"))
     }
 
-    /// Starts the topic of the schema registry. A rejection is only a warning, because the operator has not named that
-    /// topic, and the named topics have been started.
+    /// Starts to mirror the schema registry's topic. A rejection is only a warning, because the operator has not named
+    /// that topic, and the named topics are already being mirrored.
     private func startSchemas() {
         var implied = command
         (implied.topics, implied.excludedTopics) = ([SchemaIDs.topic.text], [])
@@ -328,8 +328,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Starts a switch. If the source does not permit making its topics read-only, the switch instead waits for the
-    /// producers to stop, and the command returns a warning.
+    /// Starts a planned failover (`--switch`). If the source cluster does not permit making its topics read-only, the
+    /// switch instead waits for the producers to stop, and the command returns a warning.
     private func startSwitch() throws(MirrorError) {
         let planner = try planner()
         let names = try planner.topics(selectedBy: command).filter { !$0.state.phase.isDetached }
@@ -357,7 +357,7 @@ final class MirrorCommand {
         }
     }
 
-    /// Rejects the command if a selected topic has not been switched, or has received records after its switch.
+    /// Rejects the command if a selected topic has not failed over, or has since received records in the source.
     private func verifySwitch() throws(MirrorError) {
         let planner = try planner()
         let topics = try planner.topics(selectedBy: command)
@@ -378,7 +378,7 @@ final class MirrorCommand {
                     return reject(Self.uncheckedSource(problem))
                 }
                 // If the source topic is still read-only, only transaction markers can have been appended after the
-                // last cut.
+                // last failover cut.
                 let readOnly = Set((found.value?.configs ?? [:]).filter(\.value.isFenced).keys)
                 let writable = topics.filter { !readOnly.contains($0.name) }
                 completeFences(of: readOnly.sorted(), with: client) { [self] in
@@ -389,8 +389,8 @@ final class MirrorCommand {
         }
     }
 
-    /// Records in the source that the switch of these read-only topics has completed. A failure is only a warning,
-    /// because the topics stay read-only.
+    /// Changes the configs of the source cluster's read-only topics to record that their planned failover (`--switch`)
+    /// has completed. A failure is only a warning, because the topics stay read-only.
     private func completeFences(
         of topics: [Identifier], with client: SourceCluster, then: @escaping () -> Void
     ) {
@@ -415,7 +415,7 @@ final class MirrorCommand {
         of topics: [MirroredTopic], with client: SourceCluster, in topology: ClusterTopology
     ) {
         let sourceTopics = SourceTopic.all(in: topology)
-        // A partition that the source has added since the last cut must be empty.
+        // A partition that the source cluster has added since the last failover cut must be empty.
         let expected = topics.flatMap { topic in
             let cuts = topic.state.partitions
             return (0..<max(cuts.count, sourceTopics[topic.name]?.partitionCount ?? 0)).map {
@@ -455,7 +455,7 @@ final class MirrorCommand {
     }
 
     /// Begins a failover. The command first waits until `deadline` for the reports of all leaders, because a partition
-    /// without a report can keep only the records of its cut.
+    /// without a report can keep only the records of its failover cut.
     private func stop(until deadline: Instant) throws(MirrorError) {
         guard let choice = FailoverChoice(rawValue: command.failoverChoiceCode) else {
             throw MirrorError("The failover choice \(command.failoverChoiceCode) is not supported.")

@@ -10,7 +10,8 @@ package import Mirroring
 package import TextFormats
 
 extension ClusterMirrorBackend {
-    /// Creates the backend that reaches the sources through the client layer, on the event loops of the shards.
+    /// Creates the backend that connects to the mirrors' source clusters with Martlet's Kafka client, on the event
+    /// loops of the shards.
     ///
     /// - Parameter configure: Applies a mirror's client properties, except `bootstrap.servers`, and returns the
     ///   warnings about these properties.
@@ -21,8 +22,8 @@ extension ClusterMirrorBackend {
     }
 }
 
-/// The mirror service of one shard. It owns the shard's partition copies of all mirrors. On the first shard, it also
-/// owns the coordinators that run on this broker.
+/// The mirror service of one broker shard. It copies the mirrored partitions that the shard leads, for all mirrors. On
+/// the first shard, it also runs the mirror coordinators that are assigned to this broker.
 final class MirrorService: ClusterMirrorService {
     /// The components of one mirror.
     private struct Worker {
@@ -78,11 +79,12 @@ final class MirrorService: ClusterMirrorService {
         }
     }
 
-    /// Returns the worker for a mirror's current definition. The copies continue if only the topic patterns have
-    /// changed.
+    /// Returns the components for a mirror's current definition, and recreates them if the definition has changed. The
+    /// partitions keep being copied without interruption if only the topic patterns have changed.
     private func worker(of name: Identifier) -> Worker? {
         guard var definition = manager.context.image.definition(ofMirror: name) else { return nil }
-        // The coordinator itself stores the list of unprotected topics, so a change of that list must not restart it.
+        // Ignore the list of selected topics that cannot be copied. The coordinator itself stores that list, so a
+        // change of the list must not restart the coordinator.
         definition.unprotectedTopics = []
         if let known = workers[name], known.definition == definition { return known }
         let keepsCopies =

@@ -10,6 +10,8 @@ public import TieredStorage
 public final class MetadataTopicClient: RemoteLogMetadataClient {
     private let session: LoopBound<MetadataTopicSession>
 
+    /// Creates the client. It connects when the broker first needs `__remote_log_metadata`.
+    ///
     /// - Parameter configure: Changes the client's configuration, which initially has the addresses of the brokers and
     ///   the node's own credentials. The closure runs again whenever the client reconnects, so that renewed credentials
     ///   take effect.

@@ -171,7 +171,8 @@ final class MetadataTopicSession {
         return created
     }
 
-    /// Finds the topic and starts to read it. A missing topic is created, and the next check finds it.
+    /// Looks up `__remote_log_metadata` and starts to read it. If the topic is missing, this method creates the topic,
+    /// and a later call starts to read it.
     private func open() {
         guard !isOpening else { return }
         let clients: Clients

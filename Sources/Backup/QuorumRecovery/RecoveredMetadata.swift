@@ -4,19 +4,21 @@ package import Model
 
 /// The contents of the snapshot with which a recovered quorum starts (decision 0148). This type performs no I/O.
 ///
-/// The lost controllers may have committed records that the surviving copy lacks. Those records assigned offsets,
-/// epochs and producer IDs that brokers and clients still use. Each of these counters therefore advances by more than
-/// the lost records can have used, so that no value is assigned twice.
+/// The lost controllers may have committed records that the surviving node's copy of the metadata lacks. Those records
+/// assigned offsets, epochs and producer IDs that brokers and clients still use. Each of these counters therefore
+/// advances by more than the lost records can have used, so that no value is assigned twice.
 ///
 /// The lost records may also have moved replicas or changed retention, so the snapshot starts a `DeletionHold`.
 package struct RecoveredMetadata {
-    /// The increase of the metadata log offset. A broker epoch is an offset, so new broker epochs exceed lost epochs.
+    /// The amount by which the recovery raises the metadata log offset. A broker epoch is an offset in that log, so the
+    /// new broker epochs exceed the epochs that the lost controllers have assigned.
     package static let offsetIncrease: Int64 = 1_000_000_000
-    /// The increase of the Raft term and of each partition's leader epoch.
+    /// The amount by which the recovery raises the Raft term and each partition's leader epoch.
     package static let epochIncrease: Int32 = 100_000
-    /// The increase of each partition epoch, which changes more often than the leader epoch.
+    /// The amount by which the recovery raises each partition epoch, which changes more often than the leader epoch.
     package static let partitionEpochIncrease: Int32 = 1_000_000
-    /// The increase of the next producer ID, which is a million blocks of IDs.
+    /// The amount by which the recovery raises the next producer ID. The amount equals a million blocks of producer
+    /// IDs.
     package static let producerIDIncrease: Int64 = 1_000_000_000
 
     /// The snapshot's ID, which is beyond the log of every former voter and observer.
@@ -25,12 +27,16 @@ package struct RecoveredMetadata {
     /// The partitions in which every replica that is known to have all acknowledged records is on a lost broker.
     package private(set) var unavailablePartitions: [TopicPartition] = []
 
+    /// Derives the records of the recovered snapshot from the surviving node's metadata image.
+    ///
     /// - Parameters:
     ///   - end: The highest offset and the highest Raft term that the survivor has seen.
     ///   - lostBrokers: The brokers whose replicas are assumed to be lost together with their controllers.
     ///   - survivor: The node on which the quorum is recovered.
-    ///   - formerVoters: The voters of the lost quorum. Those that are running may have lost their disks too.
-    ///   - probedBrokers: The brokers that are listed in the metadata of the running brokers. `image` may lack them.
+    ///   - formerVoters: The voters of the lost quorum. The former voters that are running may have lost their disks
+    ///     too.
+    ///   - probedBrokers: The brokers that are listed in the metadata of the running brokers. `image` may lack these
+    ///     brokers.
     /// - Throws: A failure if a counter is too close to its limit.
     package init(
         from image: MetadataImage, end: OffsetAndEpoch, lostBrokers: Set<BrokerID>,
@@ -53,7 +59,8 @@ package struct RecoveredMetadata {
             case .partition(let partition):
                 var recovered = try recover(partition, in: image, lostBrokers)
                 // The last known leader is elected if all eligible replicas have lost their logs. A former voter may
-                // have lost its disk, so the survivor takes its place as the last known leader.
+                // have lost its disk, so the node on which the quorum is recovered replaces a former voter as the last
+                // known leader.
                 if let last = recovered.lastKnownElr?.first, formerVoters.contains(BrokerID(last)),
                     partition.replicas.contains(survivor.rawValue), !lostBrokers.contains(survivor),
                     recovered.eligibleLeaderReplicas?.contains(last) == true,
@@ -75,8 +82,9 @@ package struct RecoveredMetadata {
         startDeletionHold(in: image, probedBrokers: probedBrokers)
     }
 
-    /// Appends the configs of the deletion hold, which replace the values of an earlier recovery. The hold names every
-    /// broker that may have logs, so that a broker which is down stays covered after the first confirmation.
+    /// Appends the configs that start a `DeletionHold`, which stops the brokers from deleting logs until the operator
+    /// confirms the recovered metadata. The configs replace the values of an earlier recovery. They name every broker
+    /// that may have logs, so that the hold still applies to a broker that is down when the operator confirms.
     private mutating func startDeletionHold(in image: MetadataImage, probedBrokers: Set<BrokerID>) {
         var brokers = probedBrokers.union(image.deletionHold.brokers)
         brokers.formUnion(image.allBrokers.map(\.id))
@@ -94,7 +102,8 @@ package struct RecoveredMetadata {
         }
     }
 
-    /// Returns a partition without a leader, in which any surviving replica with all acknowledged records is eligible.
+    /// Returns the partition's record for the recovered snapshot. The partition has no leader, and each surviving
+    /// replica that has all acknowledged records is eligible for the next election.
     private mutating func recover(
         _ stored: PartitionRecord, in image: MetadataImage, _ lostBrokers: Set<BrokerID>
     ) throws(QuorumRecoveryError) -> PartitionRecord {
@@ -103,7 +112,8 @@ package struct RecoveredMetadata {
         let lastLeader = stored.leader >= 0 ? stored.leader : stored.lastKnownElr?.first
         let isLastLeaderLost = lastLeader.map { lostBrokers.contains(BrokerID($0)) } ?? true
         // A single remaining replica is the only copy, so it becomes the leader even if it had left the ISR. The
-        // metadata record that removed it may be uncommitted, as after the survivor's own controlled shutdown.
+        // metadata record that removed the replica from the ISR may be uncommitted, for example after the controlled
+        // shutdown of the surviving node.
         var onlyCopy: Int32?
         if surviving.isEmpty, isLastLeaderLost, let topic = image.topic(TopicID(stored.topicID)) {
             unavailablePartitions.append(TopicPartition(topic.name, stored.partitionID))

@@ -28,7 +28,8 @@ package struct SnapshotEncoder {
             kRaftVersionFeature: .init(minSupportedVersion: 0, maxSupportedVersion: 1))
     }
 
-    /// Returns the snapshot of a dynamic quorum: `kraft.version` 1, the voter set, and `records` in `versions`.
+    /// Returns the snapshot of a dynamic quorum: `kraft.version` 1, the voter set, and `records`, which are encoded
+    /// with the record versions in `versions`.
     package func snapshot(
         voters: [VotersRecord.Voter], records: [MetadataRecord] = [],
         versions: MetadataRecordVersions = .newest

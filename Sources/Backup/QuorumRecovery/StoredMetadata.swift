@@ -17,7 +17,7 @@ package struct StoredMetadata {
     /// The largest incomplete write that is accepted at the end of the log, in bytes. It exceeds any single batch.
     private static let tornBytesMax: Int64 = 16 << 20
 
-    /// The end offset of the copy and the epoch of its last record.
+    /// The end offset of the stored metadata, and the epoch of its last record.
     package private(set) var position = OffsetAndEpoch(offset: .zero, epoch: .zero)
     /// The time at which the last record was written.
     package private(set) var timestamp = Timestamp.none
@@ -27,7 +27,8 @@ package struct StoredMetadata {
     package private(set) var voters: [VotersRecord.Voter]?
     /// The size in bytes of an incomplete write at the end of the log, which is ignored.
     package private(set) var tornBytes: Int64 = 0
-    /// The reason why the log cannot be read to its end, or nil if the log is intact. The copy ends before the damage.
+    /// The reason why the log cannot be read to its end, or nil if the log is intact. Only the records before the
+    /// damage are replayed.
     package private(set) var damage: String?
     private var loader = MetadataBatchLoader()
 
@@ -125,7 +126,7 @@ package struct StoredMetadata {
     }
 
     private mutating func append(_ batch: RecordBatchView) throws {
-        // The checksum covers neither the base offset nor the epoch.
+        // Check the base offset and the leader epoch explicitly, because the batch's checksum covers neither field.
         guard batch.baseOffset == position.offset, batch.partitionLeaderEpoch >= position.epoch
         else {
             damage = "the batch at offset \(position.offset.rawValue) is missing or corrupt"
@@ -201,7 +202,7 @@ package struct StoredMetadata {
         do throws(FileError) {
             let file = try fileSystem.open("\(logDirectory)/.martlet_registration", .read)
             defer { file.close() }
-            // Another word can follow the epoch on the first line.
+            // Parse only the first word, because another word can follow the broker epoch on the first line.
             let words = try file.read(at: 0, count: 20).utf8?.split(whereSeparator: \.isWhitespace)
             return words?.first.flatMap { Int64($0) }
         } catch {
@@ -234,8 +235,8 @@ package struct StoredMetadata {
         return Self.isTornWrite(tail, at: max(logEnd, last.offset))
     }
 
-    /// Returns true if a crash can explain `tail`: it has only zeros, or it is the beginning of the batch at `offset`
-    /// and contains no later batch.
+    /// Returns true if `tail`, the invalid bytes at the end of the log, can be the result of a crash during a write.
+    /// Such bytes are either all zeros, or the beginning of the batch at `offset` without any later batch.
     private static func isTornWrite(_ tail: SharedBytes, at offset: Offset) -> Bool {
         guard tail.count >= RecordBatchHeader.lengthPrefix,
             !(0..<tail.count).allSatisfy({ tail[$0] == 0 })

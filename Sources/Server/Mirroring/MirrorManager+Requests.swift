@@ -51,8 +51,8 @@ extension MirrorManager {
         }
     }
 
-    /// Sends a query to all unfenced brokers. For a broker that does not respond, the result contains a report without
-    /// a revision, whose `problems` state the cause.
+    /// Sends a query to all unfenced brokers. For a broker that does not respond, the result contains an otherwise
+    /// empty report whose `problems` state the cause.
     package func queryBrokers(
         _ query: ClusterMirrorQuery, completion: @escaping ([ClusterMirrorReport]) -> Void
     ) {
@@ -155,7 +155,8 @@ extension MirrorManager {
         guard partition.isMirrored, let mirror = partition.mirror else { return report }
         let topic = mirror.topic
         if query.includesTransactions, topic.phase != .stopping {
-            // Without the producer state, the log could have transactions that the report does not show.
+            // Report nothing if the log's producer state is not available, because the report could then omit
+            // transactions that the log has.
             guard !log.lacksProducerState else { return nil }
             report.producers = partition.transactionalProducers
             report.maxProducerID = partition.highestAssignedProducerID.rawValue

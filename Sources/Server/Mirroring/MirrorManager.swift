@@ -16,11 +16,13 @@ package protocol ClusterMirrorService: AnyObject {
     /// Executes a command that has been authorized. `completion` runs on the shard's loop.
     func execute(
         _ command: ClusterMirrorCommand, completion: @escaping (ClusterMirrorResult) -> Void)
-    /// Adds the progress of the copies, and the problems of the mirror's coordinator, to a shard's report.
+    /// Adds the progress of the partitions that this shard copies, and the problems of the mirror's coordinator, to the
+    /// shard's report.
     func complete(_ report: inout ClusterMirrorReport, for query: ClusterMirrorQuery)
     /// Returns the progress of a mirror, or nil if this shard does not coordinate the mirror.
     func progress(ofMirror name: Identifier) -> MirrorObservation.Progress?
-    /// Returns true if the settings of a mirror select a group, so that the group's offsets follow the source.
+    /// Returns true if the settings of a mirror select a group, so that the mirror copies the group's committed
+    /// offsets.
     func copiesOffsets(of group: Identifier, inMirror name: Identifier) -> Bool
     func close()
 }
@@ -41,7 +43,7 @@ public struct ClusterMirrorBackend: Sendable {
 /// succeeded. No pass runs while the cluster has no mirrored topic.
 package final class MirrorManager {
     private static let idleInterval = Duration.seconds(1)
-    /// The interval between passes while a topic fails over or fails back.
+    /// The interval at which the mirrors' state is applied to the replicas while a topic fails over or fails back.
     private static let busyInterval = Duration.milliseconds(25)
 
     package let context: ShardContext
@@ -68,7 +70,8 @@ package final class MirrorManager {
             .sorted { TopicID.isOrdered($0.key, before: $1.key) }.map { ($0.key, $0.value) }
     }
 
-    /// The cluster's mirrors for the health model. The first shard runs the coordinators, so it reports all mirrors.
+    /// The state of all mirrors of the cluster, for the health report. Only the first shard returns the mirrors,
+    /// because that shard runs the mirror coordinators.
     package var observations: [MirrorObservation] {
         guard context.index == 0, !context.isClosed else { return [] }
         return context.image.clusterMirrorNames.map { name in
@@ -78,8 +81,8 @@ package final class MirrorManager {
         }
     }
 
-    /// The topics that an incomplete switch of another cluster's mirror has made read-only. Only the first shard
-    /// reports these topics.
+    /// The topics of this cluster that another cluster's mirror has made read-only for a planned failover (`--switch`)
+    /// that has not completed. Only the first shard reports these topics.
     package var fencedTopics: [Identifier] {
         guard context.index == 0, !context.isClosed else { return [] }
         let image = context.image
@@ -126,7 +129,8 @@ package final class MirrorManager {
     package func execute(
         _ command: ClusterMirrorCommand, completion: @escaping (ClusterMirrorResult) -> Void
     ) {
-        // If the cluster has no mirror, the broker responds to monitoring tools without any further work.
+        // If the cluster has no mirror, respond to a request to list the mirrors without creating the mirror service.
+        // Monitoring tools send this request regularly.
         if command.actionCode == ClusterMirrorAction.describe.rawValue, command.mirrorName.isEmpty,
             context.image.clusterMirrorNames.isEmpty
         {

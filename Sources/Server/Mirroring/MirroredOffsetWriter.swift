@@ -8,27 +8,30 @@ internal import Replicas
 internal import Replication
 internal import ServerCore
 
-/// The component that writes the group offsets of the mirrors' cuts to the group coordinators of one shard. It also
-/// makes the shard's share coordinators discard the delivery state of the records that a mirror removes.
+/// The component that commits the group offsets that the mirrors have copied from their source clusters to the group
+/// coordinators of one shard. It also makes the shard's share coordinators discard the delivery state of the records
+/// that a mirror removes.
 ///
 /// The writer takes the offsets from the shard's own metadata image, on the coordinators' event loop. No copied offset
 /// can therefore arrive after the shard has learned that a topic has failed over.
 final class MirroredOffsetWriter {
-    /// One pass over the group offsets of one topic.
+    /// The state of one attempt to write all copied group offsets of one topic to this shard's coordinators.
     private final class Pass {
         var pendingCount = 1
-        /// False if the pass must be repeated.
+        /// False if a write has failed or was postponed, so that the topic's offsets must be written again.
         var isSuccessful = true
     }
 
     private let replicaManager: ReplicaManager
     private let coordinatorManager: CoordinatorManager
     private let context: ShardContext
-    /// The leader epochs of the group coordinators and share coordinators that were active in the latest pass.
+    /// The leader epochs of this shard's active group coordinators and share coordinators, as of the latest call of
+    /// `write(_:service:)`.
     private var coordinatorEpochs: [PartitionKey: LeaderEpoch] = [:]
-    /// The latest pass of each topic. A change of the topic or of the coordinators discards the pass.
+    /// The latest attempt to write each topic's group offsets. An entry is discarded if the topic's mirror state or the
+    /// coordinators change, so that the offsets are written again.
     private var passes: [TopicID: Pass] = [:]
-    /// The groups that had members in the latest pass of each topic.
+    /// For each topic, the groups that had members in this cluster when the topic's copied offsets were last written.
     private(set) var groupsWithMembers: [TopicID: [Identifier]] = [:]
 
     init(_ replicaManager: ReplicaManager, _ coordinatorManager: CoordinatorManager) {
@@ -41,7 +44,8 @@ final class MirroredOffsetWriter {
         if replicaManager.mirroredTopics[id] == nil { groupsWithMembers[id] = nil }
     }
 
-    /// Returns the partitions of an internal topic on this shard in which the changes for all `topics` are committed.
+    /// Returns the partitions of `__consumer_offsets` or `__share_group_state` that this shard coordinates, once the
+    /// mirror's offset changes for all `topics` are committed. Until then, the result is empty.
     func finishedPartitions(of internalTopic: Identifier, for topics: [TopicID]) -> [Int32] {
         let isFinished = topics.allSatisfy { id in
             passes[id].map { $0.pendingCount == 0 && $0.isSuccessful } ?? false
@@ -56,7 +60,8 @@ final class MirroredOffsetWriter {
             .flatMap { $0.stateMachine.groups(withOffsetsIn: topic) }
     }
 
-    /// Starts a pass for each topic whose offsets may differ from the committed offsets.
+    /// Starts to write the copied group offsets of each topic for which these offsets may differ from the offsets that
+    /// are committed in this cluster.
     func write(
         _ topics: [(id: TopicID, state: MirroredTopicState)], service: (any ClusterMirrorService)?
     ) {
@@ -101,7 +106,8 @@ final class MirroredOffsetWriter {
         let isFinal = state.phase == .stopping
         let hasMembers = coordinator.stateMachine.rejectsOffsetsOfNonMembers(id)
         if hasMembers { groupsWithMembers[topic.id, default: []].append(id) }
-        // The members of a group commit their own progress, so the writer tries again when the group is empty.
+        // Do not overwrite the offsets of a group that has members in this cluster, except during the failover. The
+        // writer tries again when the group is empty.
         guard isFinal || !hasMembers else { return pass.isSuccessful = false }
         var request = OffsetCommit(id, MemberIdentity(""))
         for wanted in group.partitions where state.partitions.indices.contains(Int(wanted.index)) {
@@ -110,8 +116,10 @@ final class MirroredOffsetWriter {
             if let current {
                 let offset = current.offset.rawValue
                 if offset == wanted.offset, current.metadata == wanted.metadata { continue }
-                // A group that already consumes the mirror keeps its own progress, as far as the records remain. After
-                // a failback, an offset within the shared records belongs to the divergent history.
+                // A group that already consumes the mirrored topic keeps its own offset if that offset is ahead of the
+                // copied offset and within the failover cut. After a failback, the offset must also be beyond the
+                // records that both clusters shared. A lower offset may have been committed for output that the
+                // failback has removed.
                 let cut = state.partitions[Int(wanted.index)]
                 let isOwnProgress = offset > max(wanted.offset, cut.sharedEndOffset)
                 if hasMembers, isOwnProgress, offset <= cut.endOffset { continue }
@@ -122,12 +130,12 @@ final class MirroredOffsetWriter {
             request.entries.append(entry)
         }
         // Commit even a request without entries. The response waits until the group's earlier writes are replicated,
-        // and the pass must not finish before that.
+        // and the topic's offsets must not count as written before that.
         commit(request, with: coordinator, in: pass)
     }
 
-    /// Moves the offsets that point into removed records back to the cut. A group of this cluster would otherwise skip
-    /// the new records at these offsets.
+    /// Moves each committed offset that is beyond the truncated end of a log back to that end. A group of this cluster
+    /// would otherwise skip the new records that get the removed offsets.
     private func lowerOffsetsBeyondCut(
         of topic: TopicImage, _ state: MirroredTopicState, in pass: Pass
     ) {
@@ -141,7 +149,8 @@ final class MirroredOffsetWriter {
         }
     }
 
-    /// Moves the share groups back to the cut, so that they receive the new records at the removed offsets.
+    /// Moves the share groups back to the offsets at which the mirror has truncated the logs, so that the groups
+    /// receive the new records that get the removed offsets.
     private func truncateShareState(of id: TopicID, _ state: MirroredTopicState, in pass: Pass) {
         pass.pendingCount += 1
         let ends = state.partitions.map { Offset($0.endOffset) }
@@ -151,9 +160,11 @@ final class MirroredOffsetWriter {
         }
     }
 
-    /// Moves a group's offset back to the log start offset if the offset was committed before a failback, and if the
-    /// source has no offset for that group and partition. Such a group made its first commit after the failover's cut,
-    /// so the failback has set the group's output aside.
+    /// Moves a group's offset back to the log start offset if this cluster committed the offset before a failback, and
+    /// if the source cluster has no offset for that group and partition.
+    ///
+    /// Such a group made its first commit after the offsets of the earlier failover. The failback has removed (set
+    /// aside) the group's output, so the group must process its input again.
     private func rewindDivergentOffsets(
         of topic: TopicImage, _ state: MirroredTopicState,
         except groups: [MirroredGroupOffsets.Group], in pass: Pass, isCopied: (Identifier) -> Bool

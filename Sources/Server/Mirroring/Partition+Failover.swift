@@ -9,7 +9,8 @@ package import Replicas
 internal import Replication
 internal import ServerCore
 
-/// The transaction markers that a leader appends in a failover, after its log has been truncated to the cut.
+/// The transaction markers that a leader appends in a failover, after its log has been truncated to the offset at which
+/// the failover ends the copied records.
 extension Partition {
     /// The next marker that the failover needs, or nil if the log has all markers.
     ///
@@ -35,7 +36,8 @@ extension Partition {
         return (ProducerStateTable.resetProducerID, 0, marker)
     }
 
-    /// Appends the missing markers of the failover. A later call continues if the log cannot be written at present.
+    /// Appends the transaction markers that the failover still needs. If the log cannot be written at present, a later
+    /// call appends the remaining markers.
     func appendFailoverMarkers() {
         while let epoch = leader?.leaderEpoch, !log.lacksProducerState,
             let next = nextFailoverMarker, mirrorAppendObstacle == nil
@@ -52,7 +54,7 @@ extension Partition {
     }
 }
 
-/// The properties of a leader's log from which the cuts and a failover are planned.
+/// The properties of a leader's log from which the failover cuts and a failover are planned.
 extension Partition {
     /// The highest producer ID in the log's producer state that a controller has assigned.
     package var highestAssignedProducerID: ProducerID {

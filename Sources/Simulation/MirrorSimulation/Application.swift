@@ -7,7 +7,8 @@ internal import SimulatedIO
 internal import Simulation
 internal import WireMessages
 
-/// The clients that run on the writable site: a `BankApplication`, a producer of notes, and a queue.
+/// The simulated clients of the cluster that currently accepts writes: a transactional `BankApplication`, a
+/// non-transactional producer of filler records (*notes*), and a producer of a repartition topic (the *queue*).
 ///
 /// The notes are non-transactional records that are written to the bank's ledger, several per batch, so that the bank's
 /// auditor commits offsets that lie inside a batch. The queue commits offsets without a transaction and then deletes
@@ -15,15 +16,17 @@ internal import WireMessages
 final class Application: @unchecked Sendable {
     // SAFETY: The whole simulation runs on a single thread.
 
-    /// The only partition of the queue. The values of one generation are consecutive numbers.
+    /// The only partition of the simulated repartition topic. Each start of the application writes consecutive numbers
+    /// to this partition.
     static let queue = TopicPartition("queue-repartition", 0)
     static let queueGroup: Identifier = "queue"
-    /// The distance between the first numbers of two generations, in the queue and in the names of the transfers.
+    /// The amount by which the first number increases with each start of the application. The numbers are the values in
+    /// the repartition topic, and are also part of the names of the bank's transfers.
     static let generationDistance = 100_000
     private static let notesPerBatch = 6
 
     let bank: BankApplication
-    /// The offsets of the notes that are not the first record of their batch.
+    /// The offsets of the non-transactional records in the bank's ledger that are not the first record of their batch.
     private(set) var offsetsInsideBatches: Set<Int64> = []
     private let cluster: SimulatedCluster
     private let host: SimulatedClientHost
@@ -31,14 +34,15 @@ final class Application: @unchecked Sendable {
 
     /// Starts the clients.
     ///
-    /// - Parameter generation: A number that increases with each start.
+    /// - Parameter generation: A number that increases with each start of the application.
     init(on cluster: SimulatedCluster, generation: Int) {
         (self.cluster, host) = (cluster, cluster.makeClient())
         nextNumber = generation * Self.generationDistance
         bank = BankApplication(in: cluster, pauseMax: 1_500)
         (bank.transferCount, bank.auditsSlowly) = (nextNumber, true)
         bank.hasLongTransfers = true
-        // One teller retires with each generation, so no later record hides the loss of that teller's last transfer.
+        // Each start of the application stops using one of the bank's transactional producers (tellers). No later
+        // record of that producer can then hide the loss of its last transfer.
         bank.firstTeller = generation
         bank.start()
         host.runtime.loop.post { [self] in
@@ -64,7 +68,7 @@ final class Application: @unchecked Sendable {
             topic: BankApplication.ledger, partition: 0, value: SharedBytes(utf8: "note"))
         for number in 1...Self.notesPerBatch {
             producer.send(note) { [self] result in
-                // A switch makes the topic read-only, which ends the notes.
+                // Stop writing after an error, which occurs when a planned failover has made the topic read-only.
                 guard case .success(let written) = result else { return }
                 if number > 1 { offsetsInsideBatches.insert(written.offset.rawValue) }
                 guard number == Self.notesPerBatch else { return }

@@ -4,13 +4,13 @@ internal import Model
 internal import SimulatedIO
 internal import Simulation
 
-/// The checks that exactly one site accepts writes to a topic, or that the mirror reports the exception.
+/// The checks that exactly one of the two clusters accepts writes to a topic, or that the mirror reports the exception.
 extension FailoverScenario {
     private static let shortSwitchTimeout = Duration.seconds(4)
-    /// The time within which the mirror must cancel and report a switch whose link has failed.
+    /// The time within which the mirror must cancel and report a planned failover (`--switch`) whose link has failed.
     private static let cancellationTimeout = Duration.seconds(40)
 
-    /// Returns the topics that have the read-only configs of a switch in a site.
+    /// Returns the topics in a cluster that a planned failover (`--switch`) has made read-only.
     private func fencedTopics(in site: SimulatedSite) -> [Identifier] {
         let image = site.cluster.checker.committedMetadata
         var names: [Identifier] = []
@@ -18,15 +18,17 @@ extension FailoverScenario {
         return names
     }
 
-    /// Repeats `--describe` in a site until a problem or a warning starts with `prefix`. The site's admin client is
-    /// idle after that response.
+    /// Repeats `--describe` in a cluster until a problem or a warning starts with `prefix`. The method returns at once,
+    /// and `site.admin.isIdle` becomes true after the matching response.
     private func describe(in site: SimulatedSite, untilReported prefix: String) {
         site.execute(command(.describe)) { result in
             result.mirrors.flatMap { $0.problems + $0.warnings }.contains { $0.hasPrefix(prefix) }
         }
     }
 
-    /// Checks the standby site, which was the source until the last move, and which is running again.
+    /// Checks the cluster that was the mirror's source until the last failover, and that is running again. After a
+    /// planned failover, its topics must be read-only. Otherwise the mirror must report that both clusters accept
+    /// writes.
     func checkFormerSource(wasSwitched: Bool) throws(MirrorViolation) {
         guard wasSwitched else {
             describe(in: writable, untilReported: "Both clusters accept writes")
@@ -42,7 +44,8 @@ extension FailoverScenario {
         }
     }
 
-    /// Begins a switch, and cuts the link as soon as the source is read-only. No tool cancels that switch.
+    /// Begins a planned failover (`--switch`), and breaks the link between the clusters as soon as the source cluster
+    /// is read-only. Checks that the brokers cancel the failover without the tool, and make the source writable again.
     func interruptSwitch() throws(MirrorViolation) {
         for site in [writable, standby] { site.endFaults() }
         try waitUntilHealthy([writable, standby])
@@ -59,7 +62,7 @@ extension FailoverScenario {
             timeline.add("the link fails during a switch")
             forEachLink { standby.cluster.network.cut(from: $0, to: $1) }
             describe(in: standby, untilReported: "Neither cluster may accept writes")
-            // `wait` would repair the link.
+            // Advance the time directly, because `wait(until:_:)` would repair the link between the clusters.
             let deadline = time.now + Self.cancellationTimeout
             while !standby.admin.isIdle, time.now < deadline, !time.isHalted {
                 advance(.milliseconds(100))
@@ -76,8 +79,9 @@ extension FailoverScenario {
         }
     }
 
-    /// Repeats a switch until it has moved all topics, as the tool advises. A switch moves only the topics that the
-    /// mirror has when the switch begins, so its verification must fail if the mirror has added a topic since.
+    /// Repeats a planned failover (`--switch`) until all topics have failed over, as the tool advises. The command
+    /// covers only the topics that the mirror has when the command begins. Its verification must therefore fail if the
+    /// mirror has added a topic since then.
     func switchRemainingTopics() throws(MirrorViolation) {
         while true {
             try wait(until: "the switch has ended") {
@@ -100,7 +104,8 @@ extension FailoverScenario {
 
     // MARK: Leftover topics
 
-    /// The leftover topic, unless the mirror's definition excludes it.
+    /// The topic that only the standby cluster has since the last failover (`leftoverTopic`), or nil if there is no
+    /// such topic or the mirror excludes it.
     private var unprotectedTopic: Identifier? {
         let definition = standby.cluster.checker.committedMetadata.definition(
             ofMirror: Self.mirrorName)
@@ -109,7 +114,8 @@ extension FailoverScenario {
         }
     }
 
-    /// Checks that a switch is rejected because of the leftover topic, and then excludes that topic.
+    /// Checks that a planned failover is rejected while a selected topic exists only in the standby cluster
+    /// (`leftoverTopic`). Then excludes that topic from the mirror.
     func excludeLeftoverTopic() throws(MirrorViolation) {
         guard let topic = unprotectedTopic else { return }
         var preview = command(.switchOver, topics: [".*"])
@@ -122,7 +128,8 @@ extension FailoverScenario {
         try wait(until: "\(topic) is excluded") { standby.admin.isIdle }
     }
 
-    /// Checks that a failover has reported exactly the leftover topic, which can have parts of transactions.
+    /// Checks that a failover has reported exactly the topic that only the standby cluster has (`leftoverTopic`). That
+    /// topic can contain parts of transactions.
     func checkReport(ofUnprotected reported: [Identifier]) throws(MirrorViolation) {
         let expected = [unprotectedTopic].compactMap { $0 }
         if let topic = expected.first { timeline.add("the failover must report \(topic)") }

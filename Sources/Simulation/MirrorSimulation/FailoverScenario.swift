@@ -4,14 +4,14 @@ internal import Model
 internal import SimulatedIO
 internal import Simulation
 
-/// The simulation that `simulate --mirror` runs. An `Application` moves back and forth between two sites, each of which
-/// mirrors the other site in turn. Faults hit both sites and the link between them.
+/// The simulation that `simulate --mirror` runs. An `Application` moves back and forth between two clusters (sites),
+/// each of which mirrors the other cluster in turn. Faults occur in both clusters and the link between them.
 package final class FailoverScenario {
-    /// The way in which the application leaves the writable site.
+    /// The event that makes the application fail over from the writable cluster to the standby cluster.
     private enum Move: CaseIterable {
-        /// The site loses power.
+        /// The writable cluster loses power.
         case powerLoss
-        /// The link fails, and the application continues to write to the site for a while.
+        /// The link between the clusters fails, and the application continues to write to the old cluster for a while.
         case isolation
         case plannedSwitch
     }
@@ -23,18 +23,19 @@ package final class FailoverScenario {
         (BankApplication.lastTransfers, 1), (Application.queue.topic, 1),
     ]
 
-    /// The first broken invariant, or nil if the run has passed.
+    /// The description of the first broken invariant, or nil if the simulation has passed.
     package private(set) var violation: String?
     private(set) var writable: SimulatedSite
     private(set) var standby: SimulatedSite
     private let isTiered: Bool
-    /// The one-way delay of the link.
+    /// The one-way network delay between the two clusters.
     private let linkDelay: Duration
     private var application: Application?
     private var round = 0
-    /// The way in which the application has last moved.
+    /// The event that has caused the last failover, or nil before the first failover.
     private var lastMove: Move?
-    /// A topic that the standby site has created after the cut of the last failover, so that only that site has it.
+    /// A topic that only the standby cluster has. That cluster created the topic while it was the source cluster, too
+    /// late for the mirror to copy the topic before the last failover.
     private(set) var leftoverTopic: Identifier?
     /// The transfers that the bank's producers have aborted, and the transfers that every later failover must keep.
     private var transfers: (aborted: Set<String>, required: Set<String>) = ([], [])
@@ -62,13 +63,14 @@ package final class FailoverScenario {
         for site in sites { site.cluster.end() }
     }
 
-    /// Returns the timeline, or its last lines.
+    /// Returns the simulation's event log. Unless `isComplete` is true, only the last 80 lines are returned.
     package func log(isComplete: Bool) -> [String] { timeline.last(isComplete ? .max : 80) }
 
     private func run() throws(MirrorViolation) {
         try createTopics()
         application = Application(on: writable.cluster, generation: 0)
-        // A tiered site never fails back, because a failback cannot set aside records that have been uploaded.
+        // A cluster with tiered storage is never the destination of a failback, because a failback cannot remove (set
+        // aside) records that have been uploaded.
         let roundCount = isTiered || isChosen(oneIn: 2) ? 2 : 3
         while round < roundCount {
             try startMirror()
@@ -100,7 +102,7 @@ package final class FailoverScenario {
 
     // MARK: Mirroring
 
-    /// The standby site's topics that are or were mirrored.
+    /// The topics of the standby cluster that are or were mirrored.
     var mirroredTopics: [MirroredTopic] {
         standby.cluster.checker.committedMetadata.clusterMirror(Self.mirrorName)?.topics ?? []
     }
@@ -111,7 +113,8 @@ package final class FailoverScenario {
         }
     }
 
-    /// Returns the name of the topic that the application may create in a round.
+    /// Returns the name of the additional topic that the application may create while the mirror is running. `round` is
+    /// the number of earlier failovers.
     private static func lateLedger(of round: Int) -> Identifier { "ledger-late-\(round)" }
 
     func command(_ action: ClusterMirrorAction, topics: [String] = [])
@@ -122,8 +125,8 @@ package final class FailoverScenario {
             failoverChoiceCode: FailoverChoice.exact.rawValue, isConfirmed: true)
     }
 
-    /// Starts the mirror on the standby site, which is a failback in every round but the first. Returns when a cut has
-    /// all topics, and all transfers that were acknowledged when the faults ended.
+    /// Starts the mirror on the standby cluster. After the first failover, this start is a failback. Returns when the
+    /// failover cuts of all topics include the transfers that were acknowledged when the faults ended.
     private func startMirror() throws(MirrorViolation) {
         standby.endFaults()
         let moved = writable.cluster.checker.committedMetadata.clusterMirror(Self.mirrorName)
@@ -134,7 +137,8 @@ package final class FailoverScenario {
         for topic in topics + [Self.lateLedger(of: round)] {
             standby.cluster.checker.stopChecking(topic: topic)
         }
-        // The former source may compact its divergent records before the failback begins.
+        // In some runs, let the former source run first, so that it can compact the records that only it has before the
+        // failback begins.
         if round > 0, isChosen(oneIn: 2) {
             try waitUntilHealthy([standby])
             try checkFormerSource(wasSwitched: lastMove == .plannedSwitch)
@@ -186,7 +190,7 @@ package final class FailoverScenario {
 
     // MARK: Faults
 
-    /// Injects or ends a fault on one of `sites` or on the link, and lets some time pass.
+    /// Injects or ends a fault in one of the clusters in `sites` or on the link between them, and lets some time pass.
     private func step(on sites: [SimulatedSite]) {
         if sites.count > 1, isChosen(oneIn: 4) {
             disturbLink()
@@ -197,7 +201,7 @@ package final class FailoverScenario {
         advance(.milliseconds(time.randomInt(50...900)))
     }
 
-    /// Creates a further topic for the bank's transfers, at most once in each round.
+    /// Creates a further topic for the bank's transfers, at most once between two failovers.
     private func createLateLedger() {
         let late = Self.lateLedger(of: round)
         guard let bank = application?.bank, writable.admin.isIdle,
@@ -231,7 +235,8 @@ package final class FailoverScenario {
         }
     }
 
-    /// Advances the time. The end of a site's faults also removes the link's delay, so this method sets it again.
+    /// Advances the simulated time. The method first sets the network delay between the clusters again, because ending
+    /// a cluster's faults also removes that delay.
     func advance(_ duration: Duration) {
         forEachLink {
             standby.cluster.network.degrade(from: $0, to: $1, .init(extraDelay: linkDelay))
@@ -241,10 +246,11 @@ package final class FailoverScenario {
 
     // MARK: Failover
 
-    /// Waits a few seconds for a cut that ends inside a batch, because a failure at a random time rarely follows such a
-    /// cut.
+    /// Waits a few seconds for a failover cut whose end offset lies inside a batch. A failure at a random time would
+    /// rarely test that case.
     private func waitForCutInsideBatch() {
-        // A transfer in the partition of the notes would move the cut to the end of its own batch.
+        // Stop the transfers to partition 0 of the ledger, which has the non-transactional batches. A transfer in that
+        // partition would move the failover cut to the end of the transfer's batch.
         application?.bank.accounts.removeAll { $0 == TopicPartition(BankApplication.ledger, 0) }
         let deadline = time.now + .seconds(8)
         while time.now < deadline, !time.isHalted {
@@ -258,12 +264,13 @@ package final class FailoverScenario {
         }
     }
 
-    /// Makes the standby site writable, and ends the application.
+    /// Fails over to the standby cluster, and stops the application.
     private func move(by move: Move) throws(MirrorViolation) {
         if move != .plannedSwitch, isChosen(oneIn: 2) { waitForCutInsideBatch() }
         timeline.add("the application moves by \(move)")
         if move == .isolation {
-            // A topic that the mirror never sees gets parts of transactions, and stays behind in the failback.
+            // In some runs, create a topic that the mirror never sees. That topic gets parts of transactions, and the
+            // later failback finds the topic in only one cluster.
             if isChosen(oneIn: 2) { createLateLedger() }
             forEachLink { standby.cluster.network.cut(from: $0, to: $1) }
             advance(.milliseconds(time.randomInt(200...1_500)))
@@ -271,7 +278,7 @@ package final class FailoverScenario {
         if move == .plannedSwitch {
             for site in [writable, standby] { site.heal() }
             try excludeLeftoverTopic()
-            // The source may create a topic at any point of the switch.
+            // In some runs, the source cluster creates a topic while the planned failover is in progress.
             if isChosen(oneIn: 2) { createLateLedger() }
         } else {
             writable.fail()
@@ -310,7 +317,8 @@ package final class FailoverScenario {
         (lastMove, leftoverTopic) = (move, isLeftOver ? late : nil)
     }
 
-    /// Checks the site that has become writable, once with each replica as the leader, and returns its contents.
+    /// Checks the cluster that has become writable, once with each replica as the leader, and returns the cluster's
+    /// records and group offsets.
     private func verify() throws(MirrorViolation) -> SiteContents {
         try waitUntilHealthy([standby])
         let (cluster, partitions) = (standby.cluster, mirroredPartitions)
@@ -350,13 +358,13 @@ package final class FailoverScenario {
 
     func waitUntilHealthy(_ sites: [SimulatedSite]) throws(MirrorViolation) {
         let reason = { sites.lazy.compactMap(\.unhealthyReason).first }
-        // A killed broker stays in the ISR until the controller fences it, so a site can look healthy at first.
+        // A killed broker stays in the ISR until the controller fences it, so a cluster can look healthy at first.
         advance(.milliseconds(300))
         try wait(until: "the sites are healthy: \(reason() ?? "")") { reason() == nil }
     }
 
     /// Advances the time until `condition` is true. In the meantime, the method ends the faults that were scheduled
-    /// earlier, and starts the nodes whose absence has ended.
+    /// earlier, and restarts the stopped nodes whose downtime is over.
     func wait(until expectation: @autoclosure () -> String, _ condition: () -> Bool)
         throws(MirrorViolation)
     {
@@ -383,7 +391,7 @@ package final class FailoverScenario {
         }
     }
 
-    /// Returns the problems and the states that the standby site reports for its mirror.
+    /// Returns the problems and the topic states that the standby cluster reports for its mirror.
     private func problems() -> [String] {
         var lines: [String] = []
         standby.execute(command(.describe)) { result in

@@ -8,8 +8,8 @@ struct MirrorViolation: Error {
     init(_ invariant: String, _ details: String) { description = "\(invariant): \(details)" }
 }
 
-/// The records that a `read_committed` consumer receives from a site, and the group offsets of the `Application`. The
-/// methods check the guarantees of a failover.
+/// The records that a `read_committed` consumer receives from a cluster, and the group offsets of the `Application`.
+/// The methods check the guarantees of a failover.
 struct SiteContents {
     struct Record: Equatable {
         let offset: Offset
@@ -25,7 +25,8 @@ struct SiteContents {
 
     var queueEnd = Offset.zero
 
-    /// The amounts of each transfer. Records without a key are the application's notes, and are skipped.
+    /// The amounts that each bank transfer has written to the ledger topics, keyed by the transfer's name. Records
+    /// without a key are not transfers, and are skipped.
     private var transfers: [String: [Int]] {
         var amounts: [String: [Int]] = [:]
         for (name, records) in logs where name.topic.hasPrefix(BankApplication.ledger) {
@@ -36,7 +37,7 @@ struct SiteContents {
         return amounts
     }
 
-    /// Checks that the contents are a state from which the application continues exactly once.
+    /// Checks that the application can continue from these records and group offsets with exactly-once semantics.
     ///
     /// - Parameters:
     ///   - required: The transfers that must be committed.
@@ -72,7 +73,8 @@ struct SiteContents {
         }
     }
 
-    /// Checks that the auditor has processed exactly the records before its committed offsets.
+    /// Checks that the bank's auditor, a consume-transform-produce application, has written exactly one output record
+    /// for each ledger record before its committed offsets.
     private func checkAudit() throws(MirrorViolation) {
         var expected: [String] = []
         for (name, offset) in groupOffsets where name.topic == BankApplication.ledger {
@@ -89,7 +91,7 @@ struct SiteContents {
         }
     }
 
-    /// Checks that the queue has every record from its committed offset on.
+    /// Checks that the repartition topic has every record from its group's committed offset on.
     private func checkQueue() throws(MirrorViolation) {
         let offset = groupOffsets[Application.queue] ?? .none
         let pending = (logs[Application.queue] ?? []).filter { $0.offset >= offset }

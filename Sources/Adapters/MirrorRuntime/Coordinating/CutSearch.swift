@@ -9,22 +9,26 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// The driver of one round's search for new cuts. It adds an attempt to the coordinator's `CutHistory`, waits briefly
-/// for the copies, and runs a `CutSelection`. An attempt that a copy has not reached stays in the history for a later
-/// round.
+/// The driver of one search for new failover cuts, which are the offsets at which a failover would end the logs. The
+/// search reads the source cluster's high watermarks into a `CutAttempt`, waits briefly until the records have been
+/// copied, and runs a `CutSelection`. If a partition lags, the attempt stays in the coordinator's `CutHistory` for a
+/// later search.
 final class CutSearch {
     struct Outcome {
         let cut: MirrorCut
-        /// The reason why some topics have no new cut, or nil.
+        /// The reason why some topics have no new failover cut, or nil.
         let problem: BackupError?
     }
 
-    /// The pause before further sweeps, and before the next requests to the leaders.
+    /// The pause before the source cluster's high watermarks are read again, and before the destination's leaders are
+    /// queried again.
     private static let pause = Duration.milliseconds(20)
-    /// The longest time for which a round waits for the copies, or reads the high watermarks again, after its first
-    /// attempt. The time is short, because the topics that are ready get their cuts only when the round ends.
+    /// The longest time for which a search continues after its first `CutAttempt`, to wait for lagging partitions or to
+    /// read the high watermarks again. The time is short, because the other topics get their new failover cuts only
+    /// when the search ends.
     private static let waitTimeout = Duration.seconds(1)
-    /// The time for which the attempts use `OverlappingSweeps` after a round has ended with an undecided cut.
+    /// The time for which the requests for the high watermarks overlap (see `OverlappingSweeps`), after a search could
+    /// not decide whether a failover cut must include a transaction.
     private static let overlapDuration = Duration.seconds(60)
 
     private let coordinator: MirrorCoordinator
@@ -39,11 +43,14 @@ final class CutSearch {
     private var reports: MirrorProgress
     private var fetchedOffsets: [GroupPartition: GroupOffset] = [:]
     private var logStarts: [TopicPartition: Offset] = [:]
-    /// The first failure to read a partition of the source. The other partitions can still get their cuts.
+    /// The first failure to read a partition of the source cluster. The other partitions can still get their failover
+    /// cuts.
     private var sourceFailure: BackupError?
     private var deadline: Instant?
 
-    /// - Parameter reports: The leaders' reports at the start of the round.
+    /// Creates a search for the failover cuts of the coordinator's mirror.
+    ///
+    /// - Parameter reports: The progress that the destination's leaders have reported before the search.
     init(
         for coordinator: MirrorCoordinator, _ planner: MirrorPlanner, in topology: ClusterTopology,
         reports: MirrorProgress
@@ -99,8 +106,8 @@ final class CutSearch {
             time: loop.wallTime, sourcePartitions: Set(topology.partitions.keys),
             progress: collectProgress(),
             groupOffsets: reader?.groupOffsets ?? .fetched(fetchedOffsets), logStarts: logStarts)
-        // A round's first attempt overlaps its requests even on a fast link, because these requests measure the round
-        // trip time.
+        // The first attempt of a search overlaps its requests even on a fast link, because the overlapping requests
+        // also measure the round-trip time.
         let isUseful =
             deadline == nil || coordinator.roundTrips.shortest >= OverlappingSweeps.roundTripMin
         guard isUseful, loop.now < coordinator.overlapEndTime else {
@@ -111,7 +118,8 @@ final class CutSearch {
             [self] readings, failure in
             var attempt = attempt
             let roundTrip = coordinator.roundTrips.shortest
-            // A single broker executes the requests of one connection in order.
+            // With a single source broker, the order of the requests needs no assumption about the network delay. That
+            // broker executes the requests of one connection in order.
             attempt.assumesLinkDelay =
                 topology.brokers.count > 1
                 && readings.assumesLinkDelay(shortestRoundTrip: roundTrip)
@@ -119,7 +127,8 @@ final class CutSearch {
                 attempt.receive(sweep: sweep.highWatermarks, settled: sweep.settled)
             }
             sourceFailure = sourceFailure ?? failure
-            // If too few readings are provably in order, the attempt sends the remaining requests one after the other.
+            // If too few of the overlapping requests have a provable order, read the high watermarks again with
+            // requests that do not overlap.
             continueSweeps(of: attempt)
         }
     }
@@ -139,8 +148,8 @@ final class CutSearch {
         source.settledProducers(in: topology) { [self] in sweep(attempt, settled: $0) }
     }
 
-    /// Adds an attempt to the history, once all brokers have confirmed that the attempt has read the high watermarks
-    /// from the current leaders.
+    /// Adds an attempt to find a failover cut to the coordinator's `CutHistory`. All source brokers must first confirm
+    /// that the attempt has read the high watermarks from the current leaders.
     private func finish(_ attempt: CutAttempt) {
         source.confirm(topology) { [self] result in
             guard result.error == nil else { return fail(result.error) }
@@ -177,8 +186,8 @@ final class CutSearch {
             from: coordinator.history, topics: topics, progress: collectProgress(), now: loop.now)
     }
 
-    /// Reads the producers of the partitions whose copies are behind, because a transaction may connect these
-    /// partitions to the other partitions.
+    /// Sends DescribeProducers for the source partitions that have not been copied completely. A transaction may span
+    /// the records that are not copied yet and records in other partitions.
     private func describeProducers(for selection: CutSelection) {
         let partitions = selection.partitionsToDescribe
         guard !partitions.isEmpty else { return conclude(selection) }

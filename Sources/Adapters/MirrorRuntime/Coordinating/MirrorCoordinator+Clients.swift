@@ -7,11 +7,12 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// The part of a refresh that lists the source's users, quotas and share groups. The mirror does not copy them, but
-/// reports which of them this cluster lacks.
+/// The requests with which the mirror periodically lists the source cluster's users, quotas and share groups. The
+/// mirror does not copy these entities, but reports those that this cluster lacks.
 extension MirrorCoordinator {
-    /// Updates `following.clients`. A list keeps its earlier value after a transient error, because the operator needs
-    /// the lists most when the source has been lost.
+    /// Reads the source cluster's SCRAM users, quotas and share groups into `following.clients`. Each list keeps its
+    /// earlier value after a transient error, because the operator needs the lists most when the source cluster has
+    /// been lost.
     func readClients(in topology: ClusterTopology, then: @escaping () -> Void) {
         readCredentials { [self] in
             readQuotas { [self] in readShareGroups(in: topology, then: then) }

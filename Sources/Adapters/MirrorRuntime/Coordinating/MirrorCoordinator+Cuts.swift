@@ -8,13 +8,14 @@ internal import Mirroring
 internal import Model
 internal import Ports
 
-/// The part of a round that takes a cut, and that finishes a switch with the last cut.
+/// The methods with which the mirror's coordinator finds and stores failover cuts, and completes a planned failover
+/// (`--switch`). A failover cut is the offset at which a failover would end a log.
 extension MirrorCoordinator {
-    /// The time without a cut after which the coordinator advances the log start offsets separately. It is also the
-    /// interval between two such updates.
+    /// The time without a failover cut after which the coordinator advances the log start offsets separately. It is
+    /// also the interval between two such updates.
     private static let logStartInterval = Duration.seconds(5)
 
-    /// Searches for new cuts and stores them. `then` receives the cause if some topics have no new cut.
+    /// Searches for new failover cuts and stores them. `then` receives the cause if some topics have no new cut.
     func takeCut(
         in topology: ClusterTopology, _ planner: MirrorPlanner,
         then: @escaping (BackupError?) -> Void
@@ -58,9 +59,9 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Advances the log start offsets toward the source's log start offsets while some topics get no cut, for example
-    /// because a disk is full. `then` receives true if the mirror has changed. This method reports no failure, because
-    /// the round already reports the missing cut, and a later round retries.
+    /// Advances the log start offsets toward the source cluster's log start offsets while some topics get no failover
+    /// cut, for example because a disk is full. `then` receives true if the mirror's metadata has changed. This method
+    /// reports no failure, because the coordinator already reports the missing cut, and calls this method again later.
     private func advanceLogStarts(
         of all: [MirroredTopic], in topology: ClusterTopology, _ planner: MirrorPlanner,
         _ progress: MirrorProgress, then: @escaping (_ hasChanged: Bool) -> Void
@@ -123,8 +124,9 @@ extension MirrorCoordinator {
 
     // MARK: Switches
 
-    /// Waits for the open transactions, makes the source's topics read-only, and reads their log end offsets once the
-    /// topics have been quiet for long enough. Each round performs the steps that are possible at present.
+    /// Performs the steps of a planned failover (`--switch`) that are possible now. The first step waits for the open
+    /// transactions. The second step makes the source cluster's topics read-only. The third step reads their log end
+    /// offsets, once no data batch has arrived for long enough.
     private func prepareSwitch(
         of topics: [MirroredTopic], in topology: ClusterTopology, then: @escaping () -> Void
     ) {
@@ -164,8 +166,9 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Sets the read-only configs on each topic that at least one source broker does not report as read-only. `then`
-    /// receives true if all source brokers have already reported these configs.
+    /// Makes the source cluster's topics read-only for a planned failover. The method sets the configs of `SwitchFence`
+    /// on each topic that at least one source broker does not report as read-only. `then` receives true if all source
+    /// brokers have already reported these configs.
     private func fence(
         _ topics: [Identifier], in topology: ClusterTopology,
         then: @escaping (_ isFenced: Bool, _ problem: String?) -> Void
@@ -186,7 +189,8 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Restores the configs of the source's topics after a switch that has not finished.
+    /// Makes the source cluster's topics writable again after a planned failover (`--switch`) was cancelled or has
+    /// failed, by restoring their former configs.
     func unfence(_ planner: MirrorPlanner, then: @escaping (BackupError?) -> Void) {
         source.alterConfigs(planner.topicsToUnfence.map { ($0.name, $0.state.replacedConfigs) }) {
             [self] error in

@@ -12,8 +12,9 @@ internal import ServerCore
 extension MirrorCoordinator {
     private static let comparisonInterval = Duration.seconds(5)
 
-    /// Schedules the next comparison. A comparison that fails is not reported, because a former source is usually
-    /// unreachable. The topics that have diverged remain diverged in that case.
+    /// Schedules the next comparison of the topics that have failed over with their former source cluster. A failed
+    /// comparison is not reported, because a former source is usually unreachable. After a failure, the topics that
+    /// were found to have diverged are still reported as diverged.
     func watchFormerSource() {
         schedule(after: Self.comparisonInterval) { coordinator in
             coordinator.compareWithFormerSource {
@@ -24,8 +25,8 @@ extension MirrorCoordinator {
         }
     }
 
-    /// The topics that are still writable in this cluster, and whose former source had records beyond the cut at the
-    /// latest comparison.
+    /// The topics that have failed over to this cluster, and in which the former source cluster had records beyond the
+    /// offsets of the failover at the latest comparison.
     var divergedTopics: [Identifier] { stoppedTopics(among: formerSource.diverged) }
 
     private func stoppedTopics(among names: [Identifier]) -> [Identifier] {
@@ -63,8 +64,8 @@ extension MirrorCoordinator {
                 guard let configs = found.value?.configs else { return then(nil) }
                 source.candidates(configs, comparing: Set(names), in: topology) {
                     [self] candidates, failure in
-                    // An unreadable partition must neither hide the writes to the other partitions, nor end the report
-                    // of an earlier write.
+                    // Compare the readable partitions even if another partition is unreadable. In that case, also keep
+                    // reporting the topics that were found to have diverged earlier.
                     let known = failure == nil ? [] : divergedTopics
                     manager.queryProgress(ClusterMirrorQuery(mirrorName: name)) { progress in
                         let result = Result {

@@ -10,27 +10,30 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// The part of a round that copies the source's new topics, partitions, configs and ACLs.
+/// The methods with which the mirror's coordinator copies the source cluster's new topics, partitions, configs and
+/// ACLs.
 extension MirrorCoordinator {
     struct Following {
-        /// The time of the next comparison of the configs and the ACLs.
+        /// The time at which the source cluster's configs and ACLs are next compared with those of this cluster.
         var refreshTime = Instant.zero
-        /// The phases of the topics at the latest comparison. A topic that has changed its phase is compared at once.
+        /// The phases of the mirrored topics when the configs and ACLs were last compared. If a phase changes, the
+        /// configs and ACLs are compared again at once.
         var phases: [MirrorPhase] = []
-        /// The selected topics that could not be created or adopted, with the causes. The next refresh tries these
-        /// topics again.
+        /// The selected source topics that the mirror could not start to copy, with the causes. The mirror retries
+        /// these topics when it next compares the configs and ACLs.
         var refusedTopics: [Identifier: String] = [:]
-        /// The config changes of the previous refresh. If the next refresh needs the same change again, the controller
-        /// has rejected that change.
+        /// The topic config changes that the previous comparison with the source cluster has requested. If the next
+        /// comparison finds the same difference, the controller has rejected the change.
         var configChanges: [Identifier: [ClusterMirrorChange.TopicConfig]] = [:]
         var refreshProblems: [String] = []
         var warnings: [String] = []
-        /// True if the source denies DESCRIBE on `__consumer_offsets`, and therefore omits it from its metadata.
+        /// True if the source cluster denies DESCRIBE on `__consumer_offsets`, and therefore omits it from its
+        /// metadata.
         var isOffsetsTopicHidden = false
         var clients = SourceClients()
 
-        /// The messages that the coordinator reports. A refresh collects its messages over several requests, so the
-        /// earlier messages remain until the refresh is complete.
+        /// The problems and warnings that the coordinator currently reports. The comparison of the configs and ACLs
+        /// takes several requests, so the earlier messages remain until the comparison is complete.
         var reported: (problems: [String], warnings: [String]) = ([], [])
 
         mutating func reportMessages(_ planner: MirrorPlanner) {
@@ -41,10 +44,11 @@ extension MirrorCoordinator {
         }
     }
 
-    /// The largest number of topics that one round creates.
+    /// The maximum number of topics that the coordinator creates after one reading of the source cluster's metadata.
     private static let newTopicsMax = 50
 
-    /// Makes the destination follow the source. `then` receives true if the mirror has changed.
+    /// Copies the source cluster's new topics, partitions, configs and ACLs to this cluster. `then` receives true if
+    /// the mirror's metadata has changed.
     func follow(
         _ topology: ClusterTopology, _ planner: MirrorPlanner,
         then: @escaping SourceCluster.Completion<Bool>
@@ -53,14 +57,15 @@ extension MirrorCoordinator {
             if result.error == nil {
                 following.reportMessages(planner)
             } else {
-                // The next round repeats an interrupted refresh, so that a switch cannot finish without its changes.
+                // Repeat an interrupted comparison of the configs and ACLs without delay, so that a planned failover
+                // cannot finish without the resulting changes.
                 (following.refreshTime, following.configChanges) = (.zero, [:])
             }
             then(result)
         }
     }
 
-    /// Returns true if the next round must compare the configs and the ACLs.
+    /// Returns true if it is time to compare the source cluster's configs and ACLs with those of this cluster.
     func isRefreshDue(_ planner: MirrorPlanner) -> Bool {
         let delay = idleSource?.refreshDelay(settings) ?? .zero
         return loop.now >= following.refreshTime + delay
@@ -82,7 +87,7 @@ extension MirrorCoordinator {
         inspect(compared.filter { topics[$0] != nil }, new: new, in: topology) {
             [self] result, unreadable, progress in
             guard let found = result.value else { return then(result.map { _ in false }) }
-            // A transaction may already have written to a new topic, so the next cut must wait for that topic.
+            // A transaction may already have written to a new topic, so the next failover cut must wait for that topic.
             if let name = new.first(where: {
                 found.configs[$0] == nil && found.errors[$0] != .topicAuthorizationFailed
             }) {
@@ -112,8 +117,8 @@ extension MirrorCoordinator {
             refreshPermissions(isDue: isDue, topology, found.configs, planner) { [self] aclChange in
                 if let aclChange { changes.append((aclChange, nil)) }
                 guard !changes.isEmpty else { return then(.success(false)) }
-                // Confirm the topology with all source brokers, so that one broker's stale metadata cannot fail a
-                // topic.
+                // Confirm the topology with all source brokers, so that one broker's stale metadata cannot move a topic
+                // to the phase `failed`.
                 source.confirm(topology) { [self] result in
                     if let error = result.error { return then(.failure(error)) }
                     submit(changes[...], at: planner.mirror.revision) { revision in
@@ -124,7 +129,7 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Adds the source's current compaction configs to the change that stores a cut.
+    /// Adds the source cluster's current compaction configs to the change that stores a failover cut.
     func addCompactionConfigs(
         to cut: ClusterMirrorChange, _ planner: MirrorPlanner,
         then: @escaping SourceCluster.Completion<ClusterMirrorChange>
@@ -133,7 +138,8 @@ extension MirrorCoordinator {
         source.configs(of: topics, keys: MirrorPlanner.compactionConfigs) { result in
             then(
                 result.flatMap { found in
-                    // The periodic comparison reports a missing permission, which must not stop the cuts.
+                    // Ignore a missing permission to describe the configs, which must not prevent new failover cuts.
+                    // The periodic comparison of the configs reports the missing permission.
                     if let problem = found.problem,
                         found.errors.values.contains(where: { $0 != .topicAuthorizationFailed })
                     {
@@ -145,8 +151,8 @@ extension MirrorCoordinator {
     }
 
     /// Reads the configs of topics, and finds the new topics that the mirror may not read. Such a topic must not be
-    /// created, because it would stop the cuts. `then` also receives the progress of the new topics that already exist
-    /// in this cluster.
+    /// created in this cluster, because it would keep other topics from getting new failover cuts. `then` also receives
+    /// the progress of the new topics that already exist in this cluster.
     private func inspect(
         _ known: [Identifier], new: [Identifier], in topology: ClusterTopology,
         then:
@@ -214,8 +220,9 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Lists the source's clients, checks whether the source hides its group offsets, and compares the ACLs. `then`
-    /// receives the change of the ACLs.
+    /// Lists the source cluster's users and quotas, checks whether the mirror may describe `__consumer_offsets`, and
+    /// compares the ACLs of both clusters. `then` receives the metadata change for the ACLs, or nil if no change is
+    /// needed.
     private func refreshPermissions(
         isDue: Bool, _ topology: ClusterTopology, _ configs: [Identifier: SourceTopicConfigs],
         _ planner: MirrorPlanner,
@@ -278,8 +285,8 @@ extension MirrorCoordinator {
     }
 
     /// Submits independent changes one after the other, so that a rejected change does not block the other changes.
-    /// `then` receives the mirror's last revision. A retriable error ends the round, because a cut without a new topic
-    /// could contain a part of a transaction.
+    /// `then` receives the mirror's last revision. A retriable error is passed to `then` and delays the next failover
+    /// cut, because a cut that omits a new topic could contain only a part of a transaction.
     private func submit(
         _ changes: ArraySlice<(change: ClusterMirrorChange, newTopic: Identifier?)>,
         at revision: Int64,

@@ -7,10 +7,12 @@ internal import Model
 internal import Ports
 internal import ServerCore
 
-/// The coordinator's part of the health model (docs/design/health.md).
+/// The description of the mirror that its coordinator contributes to the cluster's health report
+/// (docs/design/health.md).
 extension MirrorCoordinator {
-    /// Describes the mirror without a request. The phases and the ages of the cuts come from the present metadata and
-    /// the present time, so a coordinator that no longer makes progress cannot report an earlier, healthy state.
+    /// Returns the mirror's state for the health report, without sending a request. The topics' phases and the ages of
+    /// their failover cuts come from the current metadata and the current time. A coordinator that is stuck therefore
+    /// cannot report an outdated, healthy state.
     ///
     /// - Parameter own: The current report of the coordinator's shard.
     func observe(with own: ClusterMirrorReport) -> MirrorObservation.Progress? {
@@ -21,9 +23,11 @@ extension MirrorCoordinator {
             broker: context.brokerSettings)
         let progress = MirrorProgress([own] + latestReports) { image.partition($0)?.leaderEpoch }
         var described = planner.describe(progress, localTime: loop.wallTime, listsFailures: false)
-        // The finding `mirror-diverged` reports a divergence, so the list of problems omits it.
+        // Omit the divergence from the list of problems, because the health report has a separate finding for it
+        // (`mirror-diverged`).
         described.problems.removeAll { $0 == divergenceProblem }
-        // After a complete failover, the problems of the coordinator's last round no longer matter.
+        // After all topics have failed over, the problems that the coordinator had while it was copying no longer
+        // matter.
         if planner.isFinished {
             (described.problems, described.warnings) = (
                 [], [writableSourceWarning].compactMap { $0 }

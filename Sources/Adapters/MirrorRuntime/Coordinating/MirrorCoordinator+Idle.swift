@@ -8,10 +8,11 @@ internal import Mirroring
 internal import Model
 internal import Ports
 
-/// The parts of a round that replace the search for a cut while the source is idle (decision 0520).
+/// The cheaper checks that the mirror's coordinator runs instead of searching for a new failover cut while the source
+/// cluster is idle (decision 0520).
 extension MirrorCoordinator {
-    /// Advances the time of the stored cut if the leaders and the reader of `__consumer_offsets` have seen no change.
-    /// Otherwise this method clears `idleSource`. The method sends no request to the source.
+    /// Advances the time of the stored failover cut if the leaders and the reader of `__consumer_offsets` have seen no
+    /// change. Otherwise this method clears `idleSource`. The method sends no request to the source cluster.
     func renewCutIfIdle(_ planner: MirrorPlanner, then: @escaping () -> Void) {
         guard let idle = idleSource else { return then() }
         let (topics, queryTime) = (planner.mirror.topics, loop.wallTime)
@@ -29,7 +30,8 @@ extension MirrorCoordinator {
             cut.times = cut.times.mapValues { _ in time }
             history.recordUnchanged(of: topics.filter(\.state.phase.isCopying), until: time)
             store(cut, planner) { [self] error in
-                // The search for a cut reports the error if that error persists.
+                // After an error, stop treating the source cluster as idle. The regular search for a failover cut then
+                // reports the error if it persists.
                 if error != nil { idleSource = nil }
                 then()
             }
@@ -46,7 +48,8 @@ extension MirrorCoordinator {
         idleSource?.recordMetadata(
             partitionCount: source.listedPartitionCount, settings: settings, now: loop.now)
         guard idle.hasPartitions else { return then(true) }
-        // The mirror must take a new cut when it gains the permission to read `__consumer_offsets`.
+        // If the mirror has gained the permission to read `__consumer_offsets` since the stored failover cut, report a
+        // change. The next cut then gets exact group offsets.
         guard !reader.isReading else {
             return then(currentPlanner()?.mirror.hasExactOffsets == true)
         }
@@ -55,7 +58,8 @@ extension MirrorCoordinator {
         }
     }
 
-    /// Records the state of the source at a cut that has been stored.
+    /// Records the state of the source cluster at a failover cut that has just been stored, so that the coordinator can
+    /// later detect whether the source has stayed idle.
     func recordIdleSource(at cut: MirrorCut, _ planner: MirrorPlanner, in topology: ClusterTopology)
     {
         idleSource = IdleSource(at: cut, of: planner.mirror.topics, in: topology)

@@ -15,13 +15,16 @@ internal import Telemetry
 /// of its own, because it stores every decision in the cluster metadata.
 ///
 /// Three loops run independently. The first loop moves topics to their next phase, and works without the source. The
-/// second loop works in rounds: a round follows the source's changes, and then searches for a cut. The third loop
-/// compares the topics that have failed over with their former source.
+/// second loop works in rounds: a round copies the source's new topics, configs and ACLs, and then searches for a new
+/// failover cut (the offsets at which a failover would end the logs). The third loop compares the topics that have
+/// failed over with their former source.
 final class MirrorCoordinator {
     private static let idleInterval = Duration.milliseconds(500)
-    /// The interval while a topic fails over or fails back, and the pause after a change.
+    /// The interval between the coordinator's steps while a topic fails over or fails back. It is also the pause after
+    /// a metadata change.
     private static let busyInterval = Duration.milliseconds(30)
-    /// The time for which rounds may fail before the cause is reported. Single failures are normal.
+    /// The time for which the coordinator's work may keep failing before the cause is reported. Single failures are
+    /// normal.
     private static let failureGracePeriod = Duration.seconds(3)
 
     let name: Identifier
@@ -29,36 +32,42 @@ final class MirrorCoordinator {
     let settings: MirrorSettings
     let source: SourceCluster
     let reader: OffsetsReader
-    /// The state of the copy of the source's topic list, configs and ACLs.
+    /// The state of the periodic copying of the source cluster's topic list, configs and ACLs.
     var following = Following()
     var history = CutHistory()
-    /// The time until which the attempts use `OverlappingSweeps`, because sequential readings of the high watermarks
-    /// were too far apart to determine a cut.
+    /// The time until which the requests for the source cluster's high watermarks overlap (see `OverlappingSweeps`).
+    /// The requests overlap after sequential requests were too far apart to determine a failover cut.
     var overlapEndTime = Instant.zero
     var roundTrips = OverlappingSweeps.RoundTrips()
-    /// The IDs of the source's topics in the latest round that went on to search for a cut. When the mirror discovers a
-    /// topic, the topic counts as newer than the newest cut only if this set lacks its ID.
+    /// The IDs of the topics that the source cluster had before the latest search for a failover cut. A discovered
+    /// topic whose ID is not in this set was created after the newest cut.
     var knownTopicIDs: Set<TopicID> = []
-    /// The result of the latest comparison with the former source.
+    /// The result of the latest check for writes that the former source cluster has accepted after a failover.
     var formerSource = MirrorPlanner.FormerSourceTopics()
-    /// The state of the source at the newest cut, or nil if the source may have changed since that cut.
+    /// The state of the source cluster at the newest failover cut, or nil if the source may have changed since that
+    /// cut.
     var idleSource: IdleSource?
     var switchProgress = SwitchProgress()
-    /// The earliest time at which a round without a cut advances the log start offsets, or nil while cuts succeed.
+    /// The earliest time at which the coordinator advances the log start offsets although it has found no new failover
+    /// cut. The value is nil while the searches for a cut succeed.
     var logStartTime: Instant?
-    /// The time of the newest cut. The metadata has an earlier time if that cut was equal to the stored cut.
+    /// The time of the newest failover cut. The cluster metadata can have an earlier time, because a cut with unchanged
+    /// offsets is not always stored.
     var confirmedCutTime = Timestamp.none
-    /// The reason why a switch has not finished with the latest cut.
+    /// The reason why the planned failover (`--switch`) could not finish at the latest failover cut, or nil.
     var switchProblem: String?
-    /// The failure of the latest request that a switch has sent to the source.
+    /// The reason why the planned failover (`--switch`) could not make the source cluster's topics read-only or read
+    /// their log end offsets, or nil.
     var fenceProblem: String?
-    /// The brokers' responses to the latest query of the loop that moves topics to their next phase.
+    /// The progress reports that the destination's brokers have most recently sent to `advance()`.
     private(set) var latestReports: [ClusterMirrorReport] = []
     private(set) var isClosed = false
-    /// The revision that this broker's metadata must reach before the next decision.
+    /// The revision of the mirror's metadata after the coordinator's latest change. The coordinator makes no decision
+    /// until this broker's metadata has reached that revision.
     private var submittedRevision: Int64 = -1
     private var roundFailure: (cause: String, since: Instant)?
-    /// The failure of the latest rounds, if they could not even read the source's metadata.
+    /// The cause of the current failure to read the source cluster's metadata, and the time since which that failure
+    /// has lasted.
     private var sourceFailure: (cause: String, since: Instant)?
     private var unfencing: (problem: String?, retryTime: Instant) = (nil, .zero)
     private var failoverProblem: String?
@@ -78,7 +87,7 @@ final class MirrorCoordinator {
 
     var loop: any EventLoop { manager.context.loop }
 
-    /// The reason why the source has been unreachable for longer than the grace period, or nil.
+    /// The reason why the source cluster has been unreachable for longer than `failureGracePeriod`, or nil.
     var sourceProblem: String? {
         guard let sourceFailure, loop.now - sourceFailure.since >= Self.failureGracePeriod else {
             return nil
@@ -134,7 +143,7 @@ final class MirrorCoordinator {
         }
     }
 
-    /// Sends a change to the controller. `then` receives the new revision.
+    /// Sends a metadata change to the controller. `then` receives the new revision of the mirror's metadata.
     func submit(_ change: ClusterMirrorChange, then: @escaping (Result<Int64, MirrorError>) -> Void)
     {
         guard !isClosed else { return }
@@ -198,7 +207,7 @@ final class MirrorCoordinator {
                 !image.mirroredGroupOffsets(of: $0.id).groups.isEmpty
             })
         else { return }
-        // The next step of the loop repeats a creation that has failed.
+        // Ignore a failure, because the next call of `advance()` tries to create the topic again.
         manager.context.controlPlane?.run { $0.createTopics([InternalTopics.offsets]) { _ in } }
     }
 
@@ -238,7 +247,8 @@ final class MirrorCoordinator {
         }
     }
 
-    /// Runs the part of a round that sends requests to the source.
+    /// Reads the source cluster's metadata, copies its new topics, configs and ACLs, and then searches for a new
+    /// failover cut.
     private func readSource(_ planner: MirrorPlanner, roundStart start: Instant) {
         let mirror = planner.mirror
         let needsSource = mirror.topics.contains {
@@ -258,8 +268,9 @@ final class MirrorCoordinator {
             sourceFailure = result.error.map { ($0.description, sourceFailure?.since ?? start) }
             guard let topology = result.value else { return finishRound(from: start, result.error) }
             guard !isClosed else { return }
-            // Restoring the source's configs is retried only after a pause, so that a source that keeps rejecting the
-            // request does not stop the cuts.
+            // Make the source cluster's topics writable again after a cancelled planned failover. A failed request is
+            // retried only after a pause, so that a source that keeps rejecting the request does not prevent new
+            // failover cuts.
             if mustUnfence, loop.now >= unfencing.retryTime {
                 return unfence(planner) { [self] error in
                     unfencing = (
@@ -285,7 +296,7 @@ final class MirrorCoordinator {
         }
     }
 
-    /// Ends a round that has changed the mirror, and starts the next round with the new metadata.
+    /// Restarts the coordinator's periodic work (`runRound()`) at once, because the mirror's metadata has changed.
     func repeatRound() { schedule(after: .zero) { $0.runRound() } }
 
     private func finishRound(from start: Instant, _ error: BackupError?) {
@@ -308,8 +319,8 @@ final class MirrorCoordinator {
         schedule(after: min(delay, Self.idleInterval)) { $0.runRound(at: time) }
     }
 
-    /// Runs the next round at `time`. A switch and its cancellation do not wait for the cut interval, because the
-    /// source's topics are read-only in the meantime.
+    /// Calls `runRound()` at `time`. The call happens earlier if a planned failover (`--switch`) is running or being
+    /// cancelled, because the source cluster's topics are read-only in the meantime.
     private func runRound(at time: Instant) {
         let isUrgent = { [self] in
             manager.activeTopics.contains { _, state in

@@ -3,10 +3,12 @@ internal import MirrorCore
 internal import Model
 internal import Ports
 
-/// The reader of the source's `__consumer_offsets`, from which a cut takes its group offsets. It stores no batches.
+/// The reader of the source cluster's `__consumer_offsets`, from which a failover cut takes its group offsets. It
+/// stores no batches.
 final class OffsetsReader {
     private final class Target: CopyTarget {
-        /// The backoff after an authorization failure. It is long so that retries do not fill the source's audit log.
+        /// The backoff after an authorization failure. It is long so that retries do not fill the source cluster's
+        /// audit log.
         private static let deniedBackoff = Duration.seconds(60)
 
         let sourceTopicID: TopicID
@@ -52,8 +54,9 @@ final class OffsetsReader {
     private let loop: any EventLoop
     private let entropy: any RandomSource
     private var targets: [TopicPartition: Target] = [:]
-    /// The time that each partition's `caughtUpTime` must reach before the next attempt, or nil if no partition lags.
-    /// The time stays fixed during the wait, so that a reader with a constant lag also reaches it.
+    /// The time up to which all partitions of `__consumer_offsets` must have been read before the next search for a
+    /// failover cut, or nil if no partition lags. The time stays fixed during the wait, so that a reader with a
+    /// constant lag also reaches it.
     private var requiredTime: Timestamp?
     /// The time since which each partition's fetches have failed.
     private var failingSince: [TopicPartition: Instant] = [:]
@@ -64,11 +67,12 @@ final class OffsetsReader {
 
     func close() { fetcher.close() }
 
-    /// True if the source has the topic, and has not denied reading it.
+    /// True if the source cluster has `__consumer_offsets`, and has not denied reading that topic.
     var isReading: Bool { !targets.isEmpty && !targets.values.contains(where: \.isDenied) }
 
     /// Reads the partitions of `__consumer_offsets` in `topology`, or no partition if `topology` is nil. A partition
-    /// whose log has changed at the source, or whose tombstones may have been missed, is read again from its start.
+    /// whose log has changed at the source cluster, or whose tombstones may have been missed, is read again from its
+    /// start.
     func follow(_ topology: ClusterTopology?) {
         var current: [TopicPartition: Target] = [:]
         let partitions =
@@ -89,11 +93,12 @@ final class OffsetsReader {
         fetcher.assign(targets.sorted { $0.key < $1.key }.map(\.value))
     }
 
-    /// Returns a partition for which the next attempt to find a cut must wait, or nil if an attempt may begin.
+    /// Returns a partition of `__consumer_offsets` that has not been read far enough to search for a failover cut.
+    /// Returns nil if the search may begin.
     ///
-    /// A cut includes a non-transactional offset commit only if that commit was read before the attempt began. The cut
-    /// of a reader that has just started would therefore move the groups back to offsets that are arbitrarily old. A
-    /// partition that cannot be read delays the attempts only for a grace period.
+    /// A cut includes a non-transactional offset commit only if that commit was read before the search began. If the
+    /// reader has only just started, a cut would therefore move the groups back to offsets that are arbitrarily old. A
+    /// partition that cannot be read delays the search only for `CutSelection.unreadableGracePeriod`.
     func findLaggingPartition() -> TopicPartition? {
         var failing: [TopicPartition: Instant] = [:]
         for (partition, target) in targets where target.problem != nil {
@@ -111,7 +116,7 @@ final class OffsetsReader {
         failingSince[partition].map { loop.now - $0 >= CutSelection.unreadableGracePeriod } ?? false
     }
 
-    /// The first partition whose fetches have failed for longer than the grace period.
+    /// The first partition whose fetches have failed for longer than `CutSelection.unreadableGracePeriod`.
     var unreadablePartition: TopicPartition? { failingSince.keys.filter(isUnreadable).min() }
 
     /// The group offsets that have been read so far.
@@ -127,7 +132,7 @@ final class OffsetsReader {
 
     func problem(of partition: TopicPartition) -> String? { targets[partition]?.problem }
 
-    /// Forgets the finished transactions that no attempt of `history` needs.
+    /// Forgets the ended transactions that are not needed to compute a failover cut from the attempts in `history`.
     func forgetRuns(before history: CutHistory) {
         for (partition, target) in targets {
             let offset = history.firstNeededOffset(of: partition) ?? target.copy.position

@@ -6,8 +6,9 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// The driver of one `OverlappingSweeps`. The driver sends the requests at fixed intervals without waiting for the
-/// responses, and measures the round trip to each broker of the source.
+/// The component that reads the source cluster's high watermarks and transaction states for one `OverlappingSweeps`. It
+/// sends the requests at fixed intervals without waiting for the responses, and measures the round-trip time to each
+/// source broker.
 final class OverlappingSweepReader {
     private let partitions: [TopicPartition]
     private let topology: ClusterTopology
@@ -25,7 +26,8 @@ final class OverlappingSweepReader {
 
     private var loop: any EventLoop { coordinator.loop }
 
-    /// Takes the readings. `then` also receives the first failure to read a partition.
+    /// Sends all requests, and passes the responses to `then`. `then` also receives the first failure to read a
+    /// partition.
     func run(then: @escaping (OverlappingSweeps, BackupError?) -> Void) {
         completion = then
         send(readingAt: 0)
@@ -50,7 +52,8 @@ final class OverlappingSweepReader {
         }
     }
 
-    /// Sends each broker a request that needs almost no processing time.
+    /// Measures the round-trip time to each source broker with an empty Metadata request, which needs almost no
+    /// processing time.
     private func measureRoundTrips() {
         let sent = loop.now
         for broker in topology.brokers {

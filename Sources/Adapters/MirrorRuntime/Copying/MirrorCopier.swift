@@ -9,16 +9,18 @@ internal import Replicas
 internal import ServerCore
 internal import Telemetry
 
-/// The copies of one mirror for the partitions that one shard leads.
+/// The component that copies one mirror's records into the partitions that one broker shard leads. It keeps one
+/// `ReplicaCopy` for each such partition.
 final class MirrorCopier {
     private let name: Identifier
     private let manager: MirrorManager
     private let fetcher: SourceFetcher
     private let bytesPerSecond: Int?
     private var copies: [PartitionKey: ReplicaCopy] = [:]
-    /// The causes for which the logs of some partitions could not be read.
+    /// For each partition whose copying could not start, the reason why the local log could not be read.
     private var startFailures: [PartitionKey: String] = [:]
-    /// The warnings of the copies. A warning remains after its copy has ended.
+    /// The latest warning about missed records for each partition. A warning remains after the partition's
+    /// `ReplicaCopy` has ended.
     private var warnings: [TopicPartition: String] = [:]
 
     init(_ name: Identifier, _ source: MirrorSource, _ manager: MirrorManager) {
@@ -28,7 +30,8 @@ final class MirrorCopier {
 
     func close() { fetcher.close() }
 
-    /// Starts and ends copies, so that each partition that this shard leads and that needs the source has one copy.
+    /// Creates and discards `ReplicaCopy` objects, so that each mirrored partition that this shard leads has one while
+    /// the partition is being copied or compared with the source cluster.
     func update() {
         var current: [PartitionKey: ReplicaCopy] = [:]
         var partitionCount = 0

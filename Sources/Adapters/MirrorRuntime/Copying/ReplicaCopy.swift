@@ -15,10 +15,10 @@ internal import ServerCore
 /// The copy of a source partition into the log that this broker leads, during one leader epoch.
 ///
 /// In the phase `logAlignment` the copy appends nothing. It searches for the end of the records that the log shares
-/// with the source, and verifies the last shared batch.
+/// with the source cluster, and verifies the last shared batch.
 final class ReplicaCopy: CopyTarget {
     private static let deniedBackoff = Duration.seconds(2)
-    /// The largest number of local bytes that the `TombstoneCheck` reads for one response of the source.
+    /// The largest number of local bytes that the `TombstoneCheck` reads for one response of the source cluster.
     private static let checkBytesMax = 4 << 20
 
     let partition: Partition
@@ -30,19 +30,25 @@ final class ReplicaCopy: CopyTarget {
     private let leaderEpoch: LeaderEpoch
     /// The offset from which `copy` has started.
     private var start: Offset
-    /// The end of the shared records, once the source has confirmed that end.
+    /// The end offset of the records that both clusters have, or nil until the source cluster has confirmed that
+    /// offset. Only the phase `logAlignment` sets this value.
     private var sharedEnd: Offset?
     /// The log end offset before the latest append. The next fetch waits until this offset is committed, so that the
     /// followers do not fall behind.
     private var previousEnd = Offset.zero
-    /// True after a failed append, when the log no longer ends where the copy ends.
+    /// True after a failed append or read of the local log. This object must then be replaced, because its position may
+    /// differ from the log end offset.
     private var isAbandoned = false
-    /// True if the next fetch serves the `TombstoneCheck`. The check and the copy take turns.
+    /// True if the next fetch reads records for the `TombstoneCheck` instead of new records. The two kinds of fetch
+    /// alternate.
     private var isCheckNext = false
     /// The reason why the latest step of the `TombstoneCheck` has failed, or nil.
     private var checkProblem: String?
 
-    /// - Parameter caughtUpTime: A time at which the source had no record beyond the mirror's cut.
+    /// Starts to copy a partition at the end of its local log. In the phase `logAlignment`, starts to compare the log
+    /// with the source cluster's log instead.
+    ///
+    /// - Parameter caughtUpTime: A time at which the source had no record beyond the mirror's failover cut.
     init(_ partition: Partition, _ mirror: PartitionMirrorState, caughtUpTime: Timestamp)
         throws(LogError)
     {
@@ -64,7 +70,8 @@ final class ReplicaCopy: CopyTarget {
             }
             end.maxProducerID = partition.highestAssignedProducerID
         }
-        // A cut includes an offset gap only after its `TombstoneCheck`, so only a gap beyond the cut can be unchecked.
+        // Resume the check for missed tombstones if the log has an offset gap beyond the failover cut. The gaps below
+        // the cut have already passed a `TombstoneCheck`.
         end.hasUncheckedGaps =
             !isAligning && partition.settings.cleaning != nil
             && partition.log.copiedGapEnd.rawValue > mirror.cut.endOffset
@@ -74,7 +81,7 @@ final class ReplicaCopy: CopyTarget {
             seed: partition.context.node.world.entropy.next())
     }
 
-    /// Returns the end of the log's last batch that ends at or below `offset`.
+    /// Returns the end offset and the header of the log's last batch that ends at or below `offset`.
     private static func localEnd(of log: PartitionLog, at offset: Offset) throws(LogError)
         -> PartitionCopy.LocalEnd
     {
@@ -127,9 +134,10 @@ final class ReplicaCopy: CopyTarget {
     }
 
     func append(_ append: PartitionCopy.Append) {
-        // Each further gap can restart the check, so the check waits for a response without gaps.
+        // Continue the check for missed tombstones only after a response without offset gaps, because each further gap
+        // can restart the check.
         isCheckNext = !append.hasGaps
-        // The source may have deleted all records that the check had not compared yet.
+        // The source cluster may have deleted all records that the check for missed tombstones had not compared yet.
         copy.check?.skip(to: partition.log.logStartOffset)
         copy.concludeCheck()
         guard !isAligning else {
@@ -153,9 +161,9 @@ final class ReplicaCopy: CopyTarget {
         }
     }
 
-    /// True if this cluster has deleted shared records after the failover, and the source still has these records. The
-    /// failback must then copy the whole log. The value is false if the first remaining batch has exceeded the
-    /// retention time, because the deleted records have then expired too.
+    /// True if this cluster has deleted records since the failover that both clusters had, and that the source cluster
+    /// still has. The failback must then copy the whole log. The value is false if the first remaining batch has
+    /// exceeded the retention time, because the deleted records have then expired too.
     private var lacksSharedRecords: Bool {
         let log = partition.log
         guard copy.sourceStart < min(log.earliestOffset, start) else { return false }
@@ -175,7 +183,8 @@ final class ReplicaCopy: CopyTarget {
 
     func sourceDiverged(in epoch: LeaderEpoch, at end: Offset) {
         guard isAligning, start > .zero else { return copy.receiveDivergence(at: end) }
-        // Move the search back by at least one batch, and usually by a whole leader epoch (KIP-279).
+        // Search further back for the last batch that both clusters have. Move back by at least one batch, and usually
+        // by a whole leader epoch (KIP-279).
         let ownEnd = partition.log.endOffset(of: epoch).offset
         do throws(LogError) {
             let next = try Self.localEnd(
@@ -262,7 +271,8 @@ final class ReplicaCopy: CopyTarget {
 
     // MARK: Reports
 
-    /// Adds the progress of the copy to the report of the partition.
+    /// Adds the source's offsets, the lag and any problem to the partition's progress report for the mirror's
+    /// coordinator.
     func complete(_ report: inout ClusterMirrorReport.Partition, for query: ClusterMirrorQuery) {
         let checking = copy.check.map {
             checkProblem
@@ -290,7 +300,8 @@ final class ReplicaCopy: CopyTarget {
 
     private func completeAlignment(_ report: inout ClusterMirrorReport.Partition) {
         guard let sharedEnd, let mirror = partition.mirror else { return }
-        // The command has compared only the log end offsets, which do not reveal that a cluster has rewritten records.
+        // Fail if the logs diverge earlier than the `--start` command expected. That command has compared only the log
+        // end offsets, which do not reveal that a cluster has rewritten records.
         let expectedEnd = min(partition.log.logEndOffset, Offset(mirror.cut.sharedEndOffset))
         guard start >= expectedEnd || mirror.topic.isConfirmed else {
             report.problem =
@@ -300,8 +311,9 @@ final class ReplicaCopy: CopyTarget {
                 + "with --yes."
             return report.isFailed = true
         }
-        // The topic was writable when the command counted its records, and the command assumes that the source of a
-        // switch has received only transaction markers.
+        // Fail if the log has records that the `--start` command did not count. The topic was still writable when the
+        // command counted the records. The command also assumes that the former source of a planned failover has
+        // received only transaction markers.
         let ownStart = max(Offset(mirror.cut.ownRecordsOffset), partition.log.logStartOffset)
         guard mirror.topic.isConfirmed || partition.hasOnlyMarkers(from: ownStart) else {
             report.problem =

@@ -8,7 +8,7 @@ internal import Model
 internal import Ports
 internal import WireMessages
 
-/// A partition of the source that a `SourceFetcher` copies, and the destination of its batches.
+/// A partition of the source cluster that a `SourceFetcher` copies, and the destination of its batches.
 protocol CopyTarget: AnyObject {
     var copy: PartitionCopy { get set }
     var sourceTopicID: TopicID { get }
@@ -17,26 +17,28 @@ protocol CopyTarget: AnyObject {
     /// The earliest time of the next fetch.
     var retryTime: Instant { get set }
     var gapRules: PartitionCopy.GapRules { get }
-    /// The offset of the next fetch, if that fetch must serve the copy's `TombstoneCheck` instead of the copy.
+    /// The offset of the next fetch if that fetch must read records for the `TombstoneCheck`, or nil if the next fetch
+    /// copies new records.
     var checkOffset: Offset? { get }
 
-    /// Returns true if the target can take more batches from the source's leader in `leaderEpoch`.
+    /// Returns true if the destination can accept more batches from the source cluster's leader in `leaderEpoch`.
     func isReady(forSourceEpoch leaderEpoch: LeaderEpoch) -> Bool
-    /// Called after each successful response.
+    /// Appends the batches that continue the local log. Called after each successful Fetch response.
     func append(_ append: PartitionCopy.Append)
-    /// Called with the response to a fetch at `checkOffset`. The response is empty if the fetch has failed.
+    /// Compares the response to a fetch at `checkOffset` with the local log, to detect missed tombstones. The response
+    /// is empty if the fetch has failed.
     func check(_ response: PartitionCopy.Response)
-    /// Called if the source's log has diverged from the copy: `epoch` ends at `end` in the source, which is before the
-    /// end of the copy (KIP-320).
+    /// Called if the source cluster's log has diverged from the copy: `epoch` ends at `end` in the source, which is
+    /// before the end of the copy (KIP-320).
     func sourceDiverged(in epoch: LeaderEpoch, at end: Offset)
-    /// Called if the source denies READ on the topic.
+    /// Called if the source cluster denies READ on the topic.
     func accessDenied()
 }
 
 /// The driver of a set of `PartitionCopy` state machines. It keeps one Fetch request in flight to each leader of the
-/// source. Confined to one event loop.
+/// source cluster. Confined to one event loop.
 final class SourceFetcher {
-    /// The fetch state of one leader of the source.
+    /// The fetch state of one leader of the source cluster.
     private final class Leader {
         /// The leader's partitions. The first partition has priority if the response cannot hold all records.
         var targets: [any CopyTarget] = []
@@ -69,7 +71,8 @@ final class SourceFetcher {
 
     /// This fetcher's share of the mirror's throttle, or nil for no limit.
     var bytesPerSecond: Int?
-    /// The reason why the source's metadata could not be read.
+    /// The reason why the source cluster's metadata could not be read, or nil if the latest Metadata request has
+    /// succeeded.
     private(set) var problem: String?
     private let source: SourceCluster
     private let clusterID: String
@@ -77,11 +80,12 @@ final class SourceFetcher {
     private var targets: [any CopyTarget] = []
     private var leaders: [BrokerID: Leader] = [:]
     private var topology: ClusterTopology?
-    /// The number of events after which a fetch needs newer metadata: new targets, and new connections.
+    /// A counter that increases whenever the cached metadata of the source cluster must be read again before the next
+    /// fetch. That is the case after a partition was added and after a new connection was opened.
     private var invalidationCount = 1
-    /// The value of `invalidationCount` at the start of the latest successful refresh.
+    /// The value of `invalidationCount` when the source cluster's metadata was last read successfully.
     private var refreshedCount = 0
-    /// The time of the next refresh, or nil while a refresh is in progress.
+    /// The time of the next Metadata request to the source cluster, or nil while such a request is in flight.
     private var refreshTime: Instant? = .zero
     private var connectionCount = 0
     private var throttledUntil = Instant.zero
@@ -93,7 +97,7 @@ final class SourceFetcher {
         (clusterID, loop) = (mirror.definition.sourceClusterID, source.admin.loop)
     }
 
-    /// Replaces the targets, which must be sorted by partition.
+    /// Replaces the partitions that this fetcher copies. `new` must be sorted by partition.
     func assign(_ new: [any CopyTarget]) {
         guard !new.elementsEqual(targets, by: ===) else { return }
         let known = Set(targets.map { ObjectIdentifier($0) })
@@ -141,8 +145,8 @@ final class SourceFetcher {
         schedulePoll(at: loop.now)
     }
 
-    /// Assigns each target to its leader. A response from a stale leader, or for a recreated topic, must not be
-    /// mistaken for a loss of records, so such a target is not fetched.
+    /// Groups the partitions by their leader in the source cluster. A partition is not fetched if its leader is stale
+    /// or its topic was recreated, because the response could be mistaken for a loss of records.
     private func groupByLeader() {
         for leader in leaders.values { leader.targets = [] }
         guard let topology else { return }
@@ -203,8 +207,8 @@ final class SourceFetcher {
         }
     }
 
-    /// Reads the source's metadata while a response is overdue, because the partitions may have new leaders long before
-    /// the request times out.
+    /// Reads the source cluster's metadata again while a Fetch response is overdue, because the partitions may have new
+    /// leaders long before the request times out.
     private func checkOverdue(_ leader: Leader) {
         if leader.overdueTime <= loop.now {
             leader.overdueTime = loop.now + Self.overdueInterval
@@ -215,8 +219,8 @@ final class SourceFetcher {
 
     private func fetch(from leader: Leader, in topology: ClusterTopology) {
         var fetches: [Fetch] = []
-        // Disable long polling if a partition is not ready yet or still needs its comparison with the source, because a
-        // delayed response would also delay that partition.
+        // Disable long polling if a partition is not ready yet or must still be compared with the source cluster's log,
+        // because a delayed response would also delay that partition.
         var mayWait = true
         for target in leader.targets where target.copy.failure == nil {
             let epoch = topology.partitions[target.copy.partition]?.leaderEpoch ?? LeaderEpoch.none
@@ -266,7 +270,8 @@ final class SourceFetcher {
         }
     }
 
-    /// Passes a response to the targets. Returns the targets whose offsets were out of range.
+    /// Passes each partition's part of a Fetch response to its `CopyTarget`. Returns the targets for which the source
+    /// cluster has returned OFFSET_OUT_OF_RANGE.
     private func receive(
         _ results: SourceCluster.PartitionResults<FetchResponse.PartitionData>,
         of fetches: [Fetch], from leader: Leader, at time: Timestamp
@@ -289,7 +294,8 @@ final class SourceFetcher {
                 Offset(found.logStartOffset), Offset(found.lastStableOffset)
             )
             switch found.errorCode {
-            // A check ignores errors. The target's next fetch continues the copy, and handles the same error.
+            // A fetch for the `TombstoneCheck` ignores errors. The partition's next regular fetch gets the same error
+            // and handles it.
             case _ where fetch.isCheck: target.check(response)
             case .none where found.divergingEpoch.endOffset >= 0:
                 target.sourceDiverged(

@@ -15,13 +15,14 @@ struct MirrorSource {
 
     /// The time limit of a request that transfers no records.
     static let controlTimeout = Duration.seconds(5)
-    /// The time after which a cut no longer waits for a source broker that leads no mirrored partition.
+    /// The time after which the search for a failover cut ignores a source broker that does not respond. A partition
+    /// that this broker leads still gets no new cut.
     private static let failureTimeout = Duration.seconds(10)
 
     let definition: ClusterMirrorDefinition
     let settings: MirrorSettings
-    /// The reason why this broker cannot connect to the source, such as a missing truststore. The broker can still
-    /// coordinate a failover.
+    /// The reason why this broker cannot connect to the source cluster, such as a missing truststore. The broker can
+    /// still coordinate a failover.
     private(set) var clientProblem: String?
     private(set) var warnings: [String] = []
     private let client: ClientConfiguration
@@ -54,7 +55,8 @@ struct MirrorSource {
         self.client = client
     }
 
-    /// Creates a client that observes the topics that `matches` accepts, and the source's internal topics.
+    /// Creates a client of the source cluster. The client's metadata includes only the topics that `matches` accepts,
+    /// `__consumer_offsets` and `__transaction_state`.
     func makeClient(
         timeout: Duration? = controlTimeout, matches: @escaping (Identifier) -> Bool = { _ in true }
     )

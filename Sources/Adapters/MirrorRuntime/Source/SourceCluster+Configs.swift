@@ -8,9 +8,9 @@ internal import Model
 internal import Wire
 internal import WireMessages
 
-/// The requests of a mirror for the source's topic configs and ACLs.
+/// The requests of a mirror for the source cluster's topic configs and ACLs.
 extension SourceCluster {
-    /// The configs of some topics, and the error of each topic whose configs the source has not returned.
+    /// The configs of some topics, and the error of each topic whose configs the source cluster has not returned.
     struct TopicConfigResults {
         var configs: [Identifier: SourceTopicConfigs] = [:]
         var errors: [Identifier: ErrorCode] = [:]
@@ -25,7 +25,8 @@ extension SourceCluster {
         }
     }
 
-    /// Reads the configs and the mirror states of topics.
+    /// Reads the configs of source topics. If the source cluster itself mirrors or has mirrored a topic, the result
+    /// also has that topic's mirror state.
     ///
     /// - Parameters:
     ///   - keys: The configs to read, or nil for all configs.
@@ -76,8 +77,8 @@ extension SourceCluster {
         return configs
     }
 
-    /// Returns the topics of `configs` with their high watermarks, in the order of their names. If a partition cannot
-    /// be read, its high watermark is 0, and `then` also receives the failure.
+    /// Returns the metadata, the configs and the high watermarks of each source topic in `configs`, sorted by name. If
+    /// a partition cannot be read, its high watermark is 0, and `then` also receives the failure.
     ///
     /// - Parameter compared: The topics whose high watermarks are read.
     func candidates(
@@ -147,7 +148,7 @@ extension SourceCluster {
         }
     }
 
-    /// Reads all ACLs. The result is nil if the source has no authorizer.
+    /// Reads all ACLs. The result is nil if the source cluster has no authorizer.
     func acls(then: @escaping Completion<[ClusterMirrorChange.Acl]?>) {
         describeAcls { result in
             switch result {

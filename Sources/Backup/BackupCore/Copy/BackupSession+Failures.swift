@@ -1,18 +1,21 @@
 package import Model
 
-/// The handling of partitions that cannot be read (docs/design/backup.md). A short failure only delays the next restore
-/// point. After a timeout, the session leaves the partition out of the search for a cut, and the point records that
-/// fact.
+/// The handling of partitions that the backup cannot read (docs/design/backup.md). A short failure only delays the next
+/// restore point. After a timeout, the backup takes the restore point without reading the partition, and lists the
+/// partition as unread.
 extension BackupSession {
-    /// The partitions that the current round reads, in ascending order.
+    /// The partitions that the backup reads for the next restore point, in ascending order. The list omits the
+    /// partitions that were left out as unreadable.
     package var includedPartitions: [TopicPartition] {
         leftOut.isEmpty ? partitions : partitions.filter { !leftOut.contains($0) }
     }
 
-    /// Begins a copy pass, which tries to read every partition again.
+    /// Begins a copy pass, which fetches every log up to its high watermark. The pass also retries the partitions that
+    /// were left out as unreadable.
     package mutating func beginPass() { leftOut = [] }
 
-    /// Receives the high watermarks up to which a copy pass fetches the logs.
+    /// Receives the high watermarks up to which the backup will fetch the logs. Records which partitions are still
+    /// empty, and plans the fetches that compare earlier backups with the leaders' logs.
     package mutating func receive(
         highWatermarks: [TopicPartition: Offset], in topology: ClusterTopology, now: Timestamp
     ) {
@@ -28,12 +31,14 @@ extension BackupSession {
         planChecks(highWatermarks: highWatermarks, now: now)
     }
 
-    /// The partitions of the current round that have never had a record according to their leaders, in ascending order.
+    /// The partitions that have never had a record according to their leaders, in ascending order. The list omits the
+    /// partitions that were left out as unreadable.
     package var emptyPartitions: [TopicPartition] {
         includedPartitions.filter { trackers[$0]?.emptyLog != nil }
     }
 
-    /// Receives the high watermarks that the leaders of `emptyPartitions` have reported between two rounds.
+    /// Receives the high watermarks that the leaders of `emptyPartitions` have reported while the backup waits for the
+    /// next restore point. A partition whose high watermark is above 0 no longer counts as empty.
     package mutating func receive(watched ends: [TopicPartition: Offset], now: Timestamp) {
         for (partition, end) in ends {
             trackers[partition]?.emptyLog?.time = now
@@ -41,10 +46,10 @@ extension BackupSession {
         }
     }
 
-    /// Records that partitions cannot be read. Leaves these partitions out of the current round if each has been
-    /// failing for `timeout`, and if other partitions remain.
+    /// Records that partitions cannot be read. Leaves these partitions out of the next restore point if each partition
+    /// has been failing for `timeout`, and if other partitions remain.
     ///
-    /// - Returns: True if the round can continue with a new attempt.
+    /// - Returns: True if partitions were left out, so that the backup can try again to take the restore point.
     package mutating func leaveOut(_ failed: [TopicPartition], now: Instant, timeout: Duration)
         -> Bool
     {
@@ -69,7 +74,7 @@ extension BackupSession {
         }
     }
 
-    /// Stores the partitions that the round has left out in the state of the new point.
+    /// Lists the partitions that were left out as unreadable in the state of the new restore point.
     mutating func recordUnreadPartitions() {
         state.unreadPartitions = [:]
         for partition in includedPartitions { trackers[partition]?.failingSince = nil }
@@ -86,7 +91,8 @@ extension BackupSession {
         }
     }
 
-    /// Returns the previous point's offsets of the groups whose partition of `__consumer_offsets` was left out.
+    /// Returns the committed offsets of the groups whose partition of `__consumer_offsets` could not be read. These
+    /// offsets come from the previous restore point.
     func offsetsOfUnreadGroups() -> [GroupPartition: GroupOffset] {
         let count = trackers.count - logIDs.count
         guard !leftOut.isEmpty, count > 0, let previousPoint else { return [:] }

@@ -1,15 +1,17 @@
 package import Model
 
 extension BackupSession {
-    /// The state of one attempt to find the consistent cut of a restore point.
+    /// The state of one attempt to find the end offsets of a restore point. These offsets must form a `ConsistentCut`,
+    /// which splits no transaction.
     struct Attempt {
         var sweeps = SweepHistory()
-        /// True if the attempt must be abandoned, for example because a log was compacted or truncated meanwhile.
+        /// True if this attempt to take a restore point must be abandoned, for example because a log was compacted or
+        /// truncated meanwhile.
         var isInvalid = false
     }
 
-    /// A consistent cut that is not confirmed yet. The cut becomes a restore point once all brokers have confirmed that
-    /// the partition leaders from which it was read are current.
+    /// The end offsets and group offsets of a restore point that is not confirmed yet. All brokers must still confirm
+    /// that the backup has read these offsets from the current partition leaders.
     package struct Candidate {
         fileprivate var cuts: [LogID: LogCut] = [:]
         fileprivate var groupOffsets: [GroupPartition: GroupOffset] = [:]
@@ -17,16 +19,16 @@ extension BackupSession {
 
     package enum SearchResult {
         case found(Candidate)
-        /// The cut can neither include nor exclude this producer's transaction in this partition yet. The caller must
-        /// read the high watermarks again.
+        /// The backup cannot determine yet whether the restore point must include this producer's transaction in this
+        /// partition. The caller must read the high watermarks again.
         case undecided(TopicPartition, ProducerID)
-        /// The attempt must be abandoned, because a log was compacted or truncated, a high watermark moved backward, or
-        /// a broker may have restarted.
+        /// The attempt to take a restore point must be abandoned, because a log was compacted or truncated, a high
+        /// watermark moved backward, or a broker may have restarted.
         case invalid
     }
 
-    /// Begins an attempt to find a restore point. All batches that have been read so far will be part of the attempt's
-    /// cut.
+    /// Begins an attempt to take a restore point. That restore point will include all batches that have been read so
+    /// far.
     package mutating func beginAttempt() {
         attempt = Attempt()
         for partition in partitions { trackers[partition]?.holdChanges() }
@@ -44,8 +46,7 @@ extension BackupSession {
             let position = trackers[partition]?.progress.position
             if attempt?.sweeps.record(sweep[partition], of: partition, copiedEnd: position) == false
             {
-                // The high watermark is missing or has decreased. The next copy pass checks whether the log was
-                // truncated.
+                // The high watermark is missing or has decreased. The next fetch checks whether the log was truncated.
                 trackers[partition]?.confirmedEpoch = nil
                 attempt?.isInvalid = true
             }
@@ -58,7 +59,8 @@ extension BackupSession {
         attempt?.sweeps.record(settled: settled)
     }
 
-    /// Searches for a consistent cut. Each log must have been fetched up to the high watermark that was read last.
+    /// Searches for the end offsets of a restore point that splits no transaction (see `ConsistentCut`). Each log must
+    /// have been fetched up to the high watermark that was read last.
     package func search(in topology: ClusterTopology) -> SearchResult {
         guard let attempt, !attempt.isInvalid else { return .invalid }
         let trackers = includedPartitions.compactMap { self.trackers[$0] }
@@ -89,14 +91,15 @@ extension BackupSession {
         return .found(candidate)
     }
 
-    /// Makes a candidate the restore point of the next object.
+    /// Accepts `candidate` as the new restore point, which the next backup object will store.
     ///
     /// - Parameters:
     ///   - fetchedOffsets: The committed offsets that were fetched from the group coordinators before the attempt. They
     ///     are used only if `readsOffsetsTopic` is false.
     ///   - time: A time after the last reading of the high watermarks, so that the point contains nothing that was
     ///     written later.
-    ///   - interval: The configured time between two points, from which the timeline derives the outages.
+    ///   - interval: The configured time between two restore points. A much longer time is recorded as an outage of the
+    ///     backup.
     ///   - warnings: Messages for the user that apply only to this point.
     package mutating func commit(
         _ candidate: Candidate, fetchedOffsets: [GroupPartition: GroupOffset], time: Timestamp,
@@ -120,7 +123,7 @@ extension BackupSession {
         pendingPoint = (time, interval)
     }
 
-    /// Messages for the user that describe what the backup cannot read, as far as the session knows so far.
+    /// Warnings for the user that describe the topics and settings which the backup cannot read.
     package var omissions: [String] {
         var omissions = settings.omissions
         if logIDs.isEmpty {

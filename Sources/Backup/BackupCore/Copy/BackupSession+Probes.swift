@@ -6,14 +6,15 @@ internal import Records
 /// with the leaders' logs. A *gap* is a range of offsets that the backup has skipped because the leader could not serve
 /// it. A *probe* is a fetch that examines the leader's log instead of continuing the copy.
 extension BackupSession {
-    /// The maximum number of gaps that the state lists for one log. Beyond this limit, a new gap is merged with the
-    /// last gap.
+    /// The maximum number of skipped offset ranges (gaps) that the backup records for one log. Beyond this limit, a new
+    /// gap is merged with the last gap.
     static let gapsMax = 100
-    /// The number of fetch responses without records after which a copy pass stops checking whether the leader serves a
-    /// log's skipped offsets again.
+    /// The limit on empty fetch responses while the backup checks whether a leader can serve a log's skipped offsets
+    /// again. At this limit, the backup postpones the check.
     private static let emptyResponsesMax = 4
 
-    /// The partitions whose copy has a gap above the log start offset, in ascending order.
+    /// The partitions in which the backup has skipped unreadable offsets above the log start offset, in ascending
+    /// order.
     package var partitionsWithGaps: [TopicPartition] {
         state.gaps.isEmpty ? [] : partitions.filter { !gaps(of: $0).isEmpty }
     }
@@ -31,8 +32,9 @@ extension BackupSession {
 
     // MARK: Checks
 
-    /// Selects the probes of a copy pass: fetches of the skipped offsets, and of the last batches of earlier copies.
-    /// The pass must have listed the high watermarks after `previousPoint` was taken.
+    /// Plans the extra fetches that examine the leaders' logs. One kind of fetch tests whether skipped offsets are
+    /// readable again. The other kind tests whether the leader still has the last batch of an earlier backup of the
+    /// partition. `highWatermarks` must have been read after `previousPoint` was taken.
     mutating func planChecks(highWatermarks: [TopicPartition: Offset], now: Timestamp) {
         (evidence.lostBatches, evidence.compactedBatches) = ([:], [:])
         for partition in partitions {
@@ -42,9 +44,9 @@ extension BackupSession {
             let gaps = gaps(of: partition)
             if !gaps.isEmpty, probes.gapCheckTime.map({ hasWaited(since: $0, now: now) }) ?? true {
                 probes.gapCheckTime = now
-                // Fetch only the first and the last offset of each gap, which are known to have failed. The search for
-                // the end of the gap may have skipped readable offsets in between. A successful fetch of such an offset
-                // would restart the copy again and again.
+                // Fetch only the first and the last offset of each skipped range, because only these offsets are known
+                // to have failed. Some offsets in between may always have been readable. A successful fetch of such an
+                // offset would restart the copy of the log again and again.
                 probes.checks = gaps.flatMap { gap -> [LogProbes.Check] in
                     [.gap(gap, at: gap.lowerBound), .gap(gap, at: gap.upperBound - 1)]
                 }
@@ -77,9 +79,11 @@ extension BackupSession {
         }
     }
 
-    /// Returns the index of the next probe to send for a log that has been copied up to its high watermark. The last
-    /// batch of an earlier copy is not fetched if the new copy ends with the same batch. That batch is also not fetched
-    /// while the new copy has skipped offsets of the earlier copy, because the comparison must then wait.
+    /// Returns the index in `tracker.probes.checks` of the next check to send to the leader, or nil if no check can be
+    /// sent now. The log must have been copied up to its high watermark.
+    ///
+    /// The comparison with an earlier copy of the partition is unnecessary if both copies end with the same batch. The
+    /// comparison must wait while the new copy lacks offsets that the earlier copy has.
     func nextCheck(of tracker: LogTracker) -> Int? {
         guard attempt == nil else { return nil }
         return tracker.probes.checks.firstIndex { check in
@@ -91,7 +95,8 @@ extension BackupSession {
         }
     }
 
-    /// Receives the response to a probe. Returns false if the log cannot be fetched again before the next copy pass.
+    /// Receives the response to a fetch that only examines the leader's log (see `LogProbes`). Returns false if the
+    /// caller must read the log's start offset and high watermark again before the next fetch.
     ///
     /// - Parameter records: The returned records, or nil if the leader cannot serve the offset.
     mutating func receive(probed records: SharedBytes?, of fetch: Fetch, now: Timestamp)
@@ -124,9 +129,12 @@ extension BackupSession {
         return true
     }
 
-    /// Compares the copies of a new restore point with the earlier copies whose last batch has been compacted
-    /// (docs/design/backup.md). The comparison must wait for the cut, because the record that has replaced a sampled
-    /// key can lie beyond the high watermark of a copy pass.
+    /// Detects lost records in compacted partitions whose last backed-up batch has been compacted on the leader
+    /// (docs/design/backup.md). The method checks that the new copy of each partition has the keys in the earlier
+    /// copy's `KeySample`.
+    ///
+    /// The check must wait until the restore point's end offsets are known. The record that has replaced a sampled key
+    /// can lie beyond the high watermark that was read earlier.
     mutating func compareKeySamples(now: Timestamp) {
         for partition in includedPartitions {
             guard let id = logIDs[partition], let sample = state.keySamples[id],
@@ -156,13 +164,14 @@ extension BackupSession {
         trackers[partition]?.probes.failure = (fetch.offset, since)
         let error = BackupError(
             "\(partition) cannot be read at offset \(fetch.offset.rawValue): \(cause).")
-        // The backup skips nothing in `__consumer_offsets`, which has no log ID. A gap there would restore older
-        // offsets for some groups, and the backup could not name these groups.
+        // Never skip unreadable offsets in `__consumer_offsets`, which is the only log without a log ID. Some groups
+        // would be restored with older offsets, and the backup could not name these groups.
         guard attempt == nil, logIDs[partition] != nil, hasWaited(since: since, now: now) else {
             throw error
         }
         guard fetch.offset == tracker.progress.position else {
-            // Only the last copied batch is unreadable. The copy continues as if retention had deleted that batch.
+            // Only the last copied batch is unreadable, so that batch cannot be compared with the leader's log.
+            // Continue to copy the log as if retention had deleted the batch.
             trackers[partition]?.confirmedEpoch = fetch.leaderEpoch
             return
         }
@@ -196,8 +205,8 @@ extension BackupSession {
         trackers[partition]?.probes.search = search
     }
 
-    /// Records that the offsets in `gap` are skipped, and copies the batches that follow them. The backup stores
-    /// replacement batches for these offsets, so that the stored offsets of the log stay contiguous.
+    /// Records that the offsets in `gap` are skipped, and copies the batches that follow them. The backup stores empty
+    /// batches and abort markers in place of these offsets, so that the stored offsets of the log stay contiguous.
     private mutating func skip(
         _ gap: Range<Offset>, in tracker: LogTracker, before records: SharedBytes
     ) throws(BackupError) {
@@ -209,7 +218,7 @@ extension BackupSession {
         guard let id = logIDs[partition],
             let read = try trackers[partition]?.read(SharedBytes(joining: replacement + [records]))
         else { return }
-        // The skipped records can replace or delete any sampled key.
+        // Discard the key sample, because the skipped records may have replaced or deleted any sampled key.
         state.keySamples[id] = nil
         store(read, of: partition, from: gap.lowerBound)
         var gaps = state.gaps[id] ?? []

@@ -10,7 +10,7 @@ package import Model
 /// 2. An *attempt* reads all high watermarks several more times, fetches each log up to its last high watermark, and
 ///    then searches for a `ConsistentCut`.
 package struct BackupSession {
-    /// The fetch of one log.
+    /// The parameters of one partition in a Fetch request to the source cluster.
     package struct Fetch: Equatable, Sendable {
         package let partition: TopicPartition
         package let offset: Offset
@@ -39,7 +39,7 @@ package struct BackupSession {
         case unreadable(cause: String)
     }
 
-    /// An event that the operator needs to know about.
+    /// An event during the copy of the logs that the backup reports to the operator.
     package enum Notice: Equatable, Sendable {
         /// Retention or DeleteRecords removed these offsets before they were copied.
         case recordsMissed(TopicPartition, Range<Offset>)
@@ -47,26 +47,28 @@ package struct BackupSession {
         case truncated(TopicPartition)
         /// Compaction may have removed tombstones or markers before they were copied, so the partition is copied again.
         case compactedAhead(TopicPartition)
-        /// The leader could not serve these offsets, so the copy has a gap.
+        /// The leader could not serve these offsets, so the backup has skipped them.
         case recordsSkipped(TopicPartition, Range<Offset>)
-        /// The leader serves offsets of a gap again, so the partition is copied again.
+        /// The leader can serve offsets that the backup had skipped, so the partition is copied again.
         case gapReadable(TopicPartition)
         /// The topic was deleted, no longer matches the topic filter, or the backup has lost the permission to read it.
         case topicRemoved(Identifier)
     }
 
-    /// The number of objects from one checkpoint to the next. Loading a state reads about this many manifests at most.
+    /// The number of backup objects from one checkpoint to the next checkpoint. A checkpoint is an object that stores
+    /// the whole `BackupState`, so loading a state reads about this many manifests at most.
     static let checkpointInterval: Int64 = 64
     /// Kafka's default of `delete.retention.ms`.
     private static let defaultTombstoneRetention = Duration.hours(24)
-    /// The backup lag above which the session no longer relies on the value of `delete.retention.ms` that it has read.
-    /// During a longer lag, the value may have been lowered and raised again between two reads of the configs.
+    /// The largest lag of the backup at which the last known `delete.retention.ms` is still trusted. During a longer
+    /// lag, the config may have been lowered and raised again without the backup noticing.
     private static let unobservedTimeMax = Duration.minutes(5)
 
-    /// The manifest of the last object, without its chunks. Before the first object, its sequence number is -1.
+    /// The manifest of the newest backup object, without its list of chunks. Until the first object exists, the
+    /// manifest has the sequence number -1.
     package private(set) var head: ObjectManifest
     package var settings = ClusterSettings()
-    /// The size in bytes of the batches that have been fetched but are not part of an object yet.
+    /// The size in bytes of the batches that have been fetched but are not part of a backup object yet.
     package private(set) var pendingBytes = 0
     package internal(set) var state: BackupState
     var trackers: [TopicPartition: LogTracker] = [:]
@@ -74,16 +76,18 @@ package struct BackupSession {
     /// The keys of `trackers` in ascending order.
     package private(set) var partitions: [TopicPartition] = []
     var deniedTopics: Set<Identifier> = []
-    /// The partitions that the current round leaves out, because they cannot be read.
+    /// The partitions that are left out of the next restore point, because they cannot be read.
     var leftOut: Set<TopicPartition> = []
     var attempt: Attempt?
-    /// The restore point that the next object will hold, given by its wall-clock time and the configured interval
-    /// between points.
+    /// The wall-clock time of the restore point that the next backup object will store, and the configured interval
+    /// between restore points. The value is nil if no restore point is waiting to be stored.
     var pendingPoint: (clockTime: Timestamp, interval: Duration)?
-    /// The point with which the next point is compared. Until this chain has a point, the caller provides the newest
-    /// point of the previous chain. The caller also provides the point of a chain that is continued.
+    /// The most recent restore point. The backup compares the next restore point with this restore point to detect lost
+    /// records. The caller sets the initial value, which comes from the previous backup chain if this chain has no
+    /// restore point yet.
     package var previousPoint: WrittenPoint?
-    /// The number of the oldest chain that has not been deleted. The timeline drops the events of earlier chains.
+    /// The number of the oldest backup chain that has not been deleted. The `BackupTimeline` drops the events of
+    /// earlier chains.
     package var oldestChain = Int64.max
     /// The time for which the fetches of an offset must fail before the backup skips that offset. The same time passes
     /// between two checks of whether the leader serves the skipped offsets again.
@@ -94,7 +98,7 @@ package struct BackupSession {
     private var pendingChunks: [LogChunk] = []
     var notices: [Notice] = []
 
-    /// Starts a chain.
+    /// Creates the state machine for a new backup chain, which begins with a full copy of the cluster.
     package init(chain: Int64, chainID: UUID, clusterID: String) {
         let name = ObjectName(chain: chain, sequence: -1)
         self.init(
@@ -102,7 +106,7 @@ package struct BackupSession {
             state: BackupState())
     }
 
-    /// Continues a chain after its last object. `__consumer_offsets` is read from its start again.
+    /// Continues a backup chain after its last object. `__consumer_offsets` is read from its start again.
     package init(after head: ObjectManifest, state: BackupState) {
         self.head = head
         (self.head.chunks, self.head.stateChanges) = ([], .empty)
@@ -114,7 +118,7 @@ package struct BackupSession {
                 log, progress: state.progress[id], lastBatch: state.lastBatches[id],
                 logStartOffset: state.logStarts[id] ?? state.cuts[id]?.offsets.lowerBound ?? .zero)
             trackers[log.partition]?.isBehind = true
-            // A state of format 3 or earlier does not record where the copy has started.
+            // Backup formats 1 to 3 do not record the offset at which the copy of a log has started.
             self.state.copyStarts[id] =
                 state.copyStarts[id] ?? trackers[log.partition]?.logStartOffset
             logIDs[log.partition] = id
@@ -122,7 +126,7 @@ package struct BackupSession {
         partitions = trackers.keys.sorted()
     }
 
-    /// Whether the session reads the group offsets from `__consumer_offsets`. If the value is false, the caller must
+    /// True if the backup reads the group offsets from `__consumer_offsets`. If the value is false, the caller must
     /// fetch the offsets from the group coordinators.
     package var readsOffsetsTopic: Bool {
         trackers[TopicPartition(TopicSelection.offsetsTopic, 0)] != nil
@@ -143,7 +147,8 @@ package struct BackupSession {
         }
     }
 
-    /// Returns true if the session copies exactly the partitions of `topology`.
+    /// Returns true if the backup already copies the partitions in `topology`, so that `adopt(_:now:)` would change
+    /// nothing.
     package func matches(_ topology: ClusterTopology) -> Bool {
         let wanted = wantedPartitions(in: topology)
         return wanted.count == trackers.count
@@ -210,7 +215,8 @@ package struct BackupSession {
 
     // MARK: Copying
 
-    /// Receives the log start offsets at the beginning of a copy pass.
+    /// Receives the leaders' log start offsets before the logs are fetched. The method detects records that were
+    /// deleted before they were copied, and logs that were truncated.
     package mutating func receive(logStarts: [TopicPartition: Offset], now: Timestamp) {
         for partition in partitions {
             guard let start = logStarts[partition], let tracker = trackers[partition] else {
@@ -219,7 +225,8 @@ package struct BackupSession {
             if let offset = tracker.outOfRangeOffset, start <= offset {
                 copyAgain(tracker.log, because: .truncated(partition), now: now)
             } else if start < tracker.logStartOffset, let id = logIDs[partition] {
-                // Deleted records have returned, for example with a volume snapshot. Later points must have them.
+                // The log start offset has decreased, for example because a broker was restored from a volume snapshot.
+                // Later restore points must include the records that have reappeared.
                 if start >= state.copyStarts[id] ?? .zero {
                     trackers[partition]?.lowerLogStart(to: start)
                 } else {
@@ -237,7 +244,7 @@ package struct BackupSession {
     }
 
     /// Receives the number of connections that the client has opened so far. A new connection can mean that a broker
-    /// has restarted with different records. The session therefore compares the last copied batch of each log with the
+    /// has restarted with different records. The backup therefore compares the last copied batch of each log with the
     /// leader's log again.
     ///
     /// - Returns: True if the number has changed. The caller must then discard the results of the fetches that were in
@@ -251,8 +258,8 @@ package struct BackupSession {
         return true
     }
 
-    /// Returns the fetch that a log needs to reach `target`, to check for truncation or to run a probe. Returns nil
-    /// if the log needs no fetch.
+    /// Returns the next fetch for a partition, or nil if the partition needs no fetch. The fetch either copies records
+    /// up to `target`, checks for truncation, or examines the leader's log (see `LogProbes`).
     package func fetch(
         of partition: TopicPartition, upTo target: Offset, leaderEpoch: LeaderEpoch
     ) -> Fetch? {
@@ -277,7 +284,8 @@ package struct BackupSession {
             && leader.leaderEpoch >= tracker.progress.lastEpoch
     }
 
-    /// Receives the result of a fetch. Returns false if the log cannot be fetched again before the next copy pass.
+    /// Receives the result of a fetch. Returns false if the caller must read the log's start offset and high watermark
+    /// again before the next fetch.
     package mutating func receive(
         _ result: FetchResult, of fetch: Fetch, now: Timestamp
     ) throws(BackupError) -> Bool {
@@ -328,7 +336,7 @@ package struct BackupSession {
             let intact = IntactBatches(records)
             guard intact.isFollowedByDamage else { throw error }
             guard intact.first == nil else { return try copy(intact.bytes, of: log, now: now) }
-            // Consumers can read the messages of an old format, so the backup must not skip them as a gap.
+            // Consumers can read the messages of an old format, so the backup must not skip them as corrupt.
             if let magic = OldMessageFormat.magic(atStartOf: records) {
                 throw OldMessageFormat.error(magic: magic, in: log.partition, at: fetch.offset)
             }
@@ -345,8 +353,8 @@ package struct BackupSession {
             let read = try trackers[partition]?.read(records), let tracker = trackers[partition]
         else { return false }
         if read.hasGaps {
-            // Compaction may have removed a record because a newer record has the same key. That newer record may lie
-            // beyond the cut, so the attempt is invalid.
+            // Compaction may have removed a record because a newer record has the same key. The restore point could end
+            // before that newer record, so abandon the attempt to take the restore point.
             attempt?.isInvalid = true
             if mayHaveMissedTombstones(of: log, now: now), from > tracker.logStartOffset,
                 !tracker.isRepeatedCopy
@@ -359,7 +367,7 @@ package struct BackupSession {
         return true
     }
 
-    /// Adds batches that a tracker has read to the next object.
+    /// Adds fetched batches to the next backup object, and updates the log's retention summary and key sample.
     mutating func store(_ read: LogTracker.Read, of partition: TopicPartition, from: Offset) {
         guard let tracker = trackers[partition] else { return }
         if !read.batches.isEmpty { trackers[partition]?.emptyLog = nil }
@@ -378,7 +386,7 @@ package struct BackupSession {
             } else {
                 state.keySamples[id] = nil
             }
-            // Only topic restores and the schema registry choose their own producer IDs.
+            // Only `martlet restore --topic` and the schema registry choose their own producer IDs.
             if read.hasSelfAssignedProducer, partition.topic != SchemaIDs.topic {
                 state.retentionSummaries[id]?.isRestored = true
             }
@@ -401,8 +409,8 @@ package struct BackupSession {
         return lag >= retention || isBehind || hasPoint && lag >= Self.unobservedTimeMax
     }
 
-    /// Records that the copy pass which began at `start` has fetched every log up to its high watermark, except for the
-    /// logs that the pass has left out as unreadable.
+    /// Records that every readable log has been copied up to a high watermark that was read after `start`. The logs
+    /// that were left out as unreadable are marked as lagging.
     package mutating func completePass(startedAt start: Timestamp) {
         state.caughtUpTime = start
         for partition in partitions {
@@ -418,7 +426,7 @@ package struct BackupSession {
     /// not have to verify these objects again first.
     package mutating func markVerified(upTo sequence: Int64) { state.verifiedSequence = sequence }
 
-    /// Returns the content of the chain's next object. The caller must store every object, in order.
+    /// Returns the content of the backup chain's next object. The caller must store every object, in order.
     package mutating func takeObject() -> (manifest: ObjectManifest, chunks: [LogChunk]) {
         (state.logs, state.progress, state.lastBatches, state.logStarts) = ([:], [:], [:], [:])
         let earlier = state

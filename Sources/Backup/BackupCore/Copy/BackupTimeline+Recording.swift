@@ -2,23 +2,25 @@ internal import InternalRecords
 internal import Model
 
 extension BackupTimeline {
-    /// The lower bound of the outage threshold. A shorter time between two points is never an outage, however short the
-    /// configured interval is.
+    /// The minimum of the outage threshold. A shorter time between two restore points never counts as an outage of the
+    /// backup, even if the configured interval is very short.
     static let pointDistanceMin = Duration.seconds(10)
-    /// A period without a point is an outage if the period exceeds the interval by this factor.
+    /// A period without a restore point counts as an outage of the backup if the period is longer than the configured
+    /// interval multiplied by this factor.
     private static let outageFactor: Int64 = 3
-    /// The key of the summary event, which replaces the oldest data losses when the timeline reaches its size limit.
-    /// This key is lower than the keys of all other events.
+    /// The key of the summary event, which replaces the oldest data losses when the `BackupTimeline` reaches its size
+    /// limit. This key is lower than the keys of all other events.
     private static let unlistedKey: Int64 = -1
     /// The suffix of the topics in which a Streams application deletes each record after it has processed the record.
     private static let repartitionSuffix = "-repartition"
 
-    /// Computes the timeline of the point `new` by comparing that point with the previous point.
+    /// Computes the timeline of the restore point `new` by comparing `new` with the previous restore point.
     ///
     /// - Parameters:
-    ///   - old: The previous point, which can belong to an earlier chain, or nil for the first point of a backup.
+    ///   - old: The previous point, which can belong to an earlier backup chain, or nil for the first point of a
+    ///     backup.
     ///   - interval: The configured time between two points.
-    ///   - comparison: The comparison of the copies in `new` with the copies that they replace.
+    ///   - comparison: The comparison of the partitions in `new` with their earlier backups.
     ///   - oldestChain: The lowest number of a chain that has not been deleted.
     init(
         of new: WrittenPoint, after old: WrittenPoint?, interval: Duration,
@@ -61,7 +63,8 @@ extension BackupTimeline {
         do {
             configs = try old.state.settings.map(MetadataRecord.init(framed:)).topicConfigs
         } catch {
-            // Without the retention configs, no loss expires. A restore of this point reports the damaged settings.
+            // Without the retention configs, the timeline reports each data loss forever. A restore from the previous
+            // restore point reports the damaged configs.
             configs = [:]
         }
         var events: [Event] = []
@@ -130,9 +133,11 @@ extension BackupTimeline {
         }
     }
 
-    /// Merges the repeated deletions of one topic, so that they do not fill the timeline. Of the deletions by regular
-    /// retention, only the largest is kept. The deletions before the end of the retention are summed within each chain.
-    /// Removes the entries that `events` replace, and returns the events to add.
+    /// Merges each new deletion event with the earlier event of the same topic, so that repeated deletions do not fill
+    /// the timeline. Removes the replaced events, and returns the events to add.
+    ///
+    /// For deletions by regular retention, only the largest event is kept. For records that were deleted before their
+    /// retention had expired, the offset counts are summed within each backup chain.
     private mutating func mergeRepeatedDeletions(_ events: [Event], at time: Timestamp) -> [Event] {
         events.compactMap { event in
             let found = entries.first {
@@ -153,7 +158,8 @@ extension BackupTimeline {
         }
     }
 
-    /// Clears the losses of the topics that exist again with their records, because they were undeleted or restored.
+    /// Stops reporting a deleted topic as a data loss if the topic exists again with its records, because the topic was
+    /// undeleted or restored.
     private mutating func clearLosses(ofTopicsIn state: BackupState) {
         let topics = state.partitionsByTopic
         var byID: [TopicID: [RestorePoint.Partition]] = [:]
@@ -193,8 +199,8 @@ extension BackupTimeline {
 }
 
 extension BackupTimeline.Event {
-    /// Creates an event in which the cluster has lost the records of `copies`. The event's period starts at the last
-    /// restore point of the oldest copy.
+    /// Creates an event for records that were backed up in `copies` and that the cluster has since lost. The event's
+    /// period starts at the last restore point that has the oldest of these copies.
     fileprivate init(
         _ kind: Kind, of copies: [EarlierCopy], from old: WrittenPoint, to new: WrittenPoint
     ) {

@@ -1,31 +1,34 @@
 internal import Model
 
-/// The comparison of the copies in a new restore point with the earlier copies that they replace
-/// (docs/design/backup.md).
+/// The comparison of each partition in a new restore point with the earlier backup copies of that partition, which
+/// detects records that the source cluster has lost (docs/design/backup.md).
 ///
 /// The comparison with an earlier copy has one of three results: the new copy continues the history of the earlier
 /// copy, the partition has returned to an earlier state (a *rewind*), or the comparison stays *open* until a later
 /// point because the new copy is incomplete.
 struct CopyComparison {
-    /// The changes of the source's logs that the session has found since the previous restore point, such as backed-up
-    /// batches that the leaders have lost or compacted.
+    /// The changes to the source cluster's logs that the backup has detected since the previous restore point, such as
+    /// backed-up batches that the leaders have lost or compacted.
     struct Evidence {
-        /// The logs of the previous point that were copied again for another reason than a truncation, such as
-        /// compaction. Their new copies do not indicate that the source has lost records.
+        /// The logs that the backup has copied again since the previous restore point for a reason other than
+        /// truncation, such as compaction. Such a new copy does not indicate that the source cluster has lost records.
         var repeatedLogs: Set<LogID> = []
-        /// The last batches of earlier copies that the leaders no longer have.
+        /// For each partition, the batches that end an earlier backup copy and that the leader no longer has.
         var lostBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
-        /// The last batches of earlier copies that cannot be compared, because the leaders have compacted the logs.
+        /// For each partition, the batches that end an earlier backup copy and that cannot be compared with the
+        /// leader's log, because the leader has compacted that log.
         var compactedBatches: [TopicPartition: Set<BatchFingerprint>] = [:]
     }
 
-    /// The maximum number of earlier copies that one log keeps for a later comparison. Beyond this limit, only the
-    /// oldest of these copies are kept.
+    /// The maximum number of earlier backup copies of one partition that can wait for a later comparison. Beyond this
+    /// limit, the newest copies are dropped.
     private static let openCopiesMax = 16
 
-    /// The earlier copies that cannot be compared yet because the new copy is incomplete, keyed by the new copy's ID.
+    /// The earlier backup copies of partitions that cannot be compared yet, because the partition's new copy is
+    /// incomplete. The key is the log ID of the new copy.
     private(set) var open: [LogID: [EarlierCopy]] = [:]
-    /// For each topic, one earlier copy of each partition that has returned to an earlier state.
+    /// The partitions whose log in the source cluster has returned to an earlier state, grouped by topic. Each
+    /// partition is represented by its largest earlier backup copy that has lost records.
     private(set) var rewound: [Identifier: [EarlierCopy]] = [:]
 
     init(of new: WrittenPoint, after old: WrittenPoint?, _ evidence: Evidence) {
@@ -56,14 +59,15 @@ struct CopyComparison {
             isSameChain && later.id != earlier && !evidence.repeatedLogs.contains(earlier)
         let isUnread = new.state.unreadPartitions[partition] != nil
         let gaps = new.state.gaps(of: later.id, within: offsets)
-        // The old chain keeps running until the new chain has its first point, so that point can be slightly behind
-        // the old chain's last point. A shorter log therefore proves a rewind only if the new chain started to copy
-        // the log after the old chain's last point.
+        // The old backup chain keeps running until the new chain has its first restore point. That restore point can
+        // therefore end slightly before the old chain's last restore point. A shorter log proves a loss of records only
+        // if the new chain started to copy the log after the old chain's last restore point.
         let isLater = isSameChain || old.clockTime < later.log.startTime
         var (undecided, lost): ([EarlierCopy], EarlierCopy?) = ([], nil)
         for var copy in old.copies(of: earlier, replacedBy: later.id, inChain: new.chain) {
             if !hasDiverged, isUnread || copy.hasOffset(in: gaps) {
-                // Drop the offsets below the log start offset, because the timeline records their deletion.
+                // Drop the offsets below the log start offset, because the `BackupTimeline` separately records their
+                // deletion.
                 copy.offsets = copy.offsets.clamped(to: offsets.lowerBound..<Offset(.max))
                 let isContained =
                     isUnread

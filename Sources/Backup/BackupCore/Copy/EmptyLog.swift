@@ -1,13 +1,14 @@
 internal import Model
 
-/// The evidence that a partition has never had a record: its leader has reported the high watermark 0. If such a
-/// partition loses its leader, a restore does not need `--accept-loss` (docs/design/backup.md). The point still lists
-/// the partition as unread, and the verdict has a warning, because the leader may have accepted records after its last
-/// response to the backup.
+/// A record of the fact that a partition's leader has reported the high watermark 0, so that the partition has never
+/// had a record (docs/design/backup.md).
+///
+/// If such a partition loses its leader, a restore does not need `--accept-loss`. The restore still prints a warning,
+/// because the leader may have accepted records after its last response to the backup.
 struct EmptyLog {
-    /// The maximum time between the leader's last response and the metadata that shows no leader. After a longer time,
-    /// the partition may have received records. The limit allows for the session timeout of a broker, and for the
-    /// requests that time out meanwhile.
+    /// The maximum time from the leader's last response until the metadata shows no leader, for which the partition
+    /// still counts as empty. After a longer time, the partition may have received records. The limit allows for the
+    /// broker session timeout, and for the requests that time out meanwhile.
     static let unobservedTimeMax = Duration.minutes(1)
 
     /// The time at which the leader last reported the high watermark 0.
@@ -20,8 +21,8 @@ struct EmptyLog {
         (self.time, self.leaderEpoch) = (time, leaderEpoch)
     }
 
-    /// Returns the updated value after a copy pass that could not read the partition. Returns nil if a leader may have
-    /// accepted records that the backup has not seen.
+    /// Returns this value updated with the partition's current metadata, after the backup has failed to read the
+    /// partition's high watermark. Returns nil if a leader may have accepted records that the backup has not seen.
     func updated(with found: ClusterTopology.Partition, now: Timestamp) -> EmptyLog? {
         guard found.leaderEpoch > leaderEpoch else { return self }
         guard found.leader == .none, found.leaderEpoch.rawValue - 1 == leaderEpoch.rawValue,

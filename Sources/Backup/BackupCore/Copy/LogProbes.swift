@@ -1,13 +1,16 @@
 internal import Model
 
-/// The state of the probes of one log. A probe is a fetch with which a copy pass examines the leader's log at another
-/// offset than the position of the copy.
+/// The state of the probes of one log. A probe is a fetch with which the backup examines the leader's log at some
+/// offset, instead of copying the next records.
 struct LogProbes {
-    /// A probe that a copy pass sends after it has copied the log up to the high watermark.
+    /// A test of the leader's log that the backup performs with one fetch, after it has copied the log up to the high
+    /// watermark.
     enum Check {
-        /// Compares the last batch of an earlier copy with the leader's log (docs/design/backup.md).
+        /// Tests whether the leader still has the last batch of an earlier backup copy of the partition
+        /// (docs/design/backup.md).
         case earlierCopy(EarlierCopy, lastBatch: BatchFingerprint)
-        /// Tests whether the leader can serve an offset of a gap again (docs/design/backup.md).
+        /// Tests whether the leader can now serve an offset in a range that the backup has skipped as unreadable
+        /// (docs/design/backup.md).
         case gap(Range<Offset>, at: Offset)
 
         var offset: Offset {
@@ -18,21 +21,22 @@ struct LogProbes {
         }
     }
 
-    /// The high watermark of the current copy pass.
+    /// The high watermark up to which the backup is currently copying the log.
     var highWatermark = Offset.zero
-    /// The checks that the current copy pass has not completed yet.
+    /// The planned tests of the leader's log that have not been completed yet.
     var checks: [Check] = []
-    /// The number of responses without records that the probes of skipped offsets have received in this copy pass.
+    /// The number of empty responses to the fetches that retry skipped offsets, since `checks` was last planned.
     var emptyResponseCount = 0
-    /// The time at which a copy pass last checked whether the leader serves the skipped offsets again.
+    /// The time at which the backup last checked whether the leader serves the skipped offsets again.
     var gapCheckTime: Timestamp?
-    /// The offset at which the copy has last failed, and the time of the first failure at that offset.
+    /// The offset at which a fetch of new records has last failed, and the time of the first failure at that offset.
     var failure: (offset: Offset, since: Timestamp)?
-    /// The running search for the end of a gap. The copy does not advance during the search.
+    /// The running search for the next readable offset after an unreadable offset. No records are copied during the
+    /// search.
     var search: GapSearch?
 }
 
-/// The search for the end of a gap, which is the first offset that the leader can serve again. The search doubles its
+/// The search for the end of a gap. A gap is a range of offsets that the leader cannot serve. The search doubles its
 /// distance from the start of the gap until a fetch succeeds, and then bisects the remaining range.
 struct GapSearch {
     private let start: Offset
@@ -59,7 +63,8 @@ struct GapSearch {
         if readable == offset { readable = nil }
     }
 
-    /// Receives the base offset of the first batch that a fetch has returned. Returns true if that batch ends the gap.
+    /// Receives the base offset of the first batch that a fetch has returned. Returns true if that batch directly
+    /// follows the unreadable offsets, so that the search is complete.
     mutating func receiveBatch(_ baseOffset: Offset, fetchedAt offset: Offset) -> Bool {
         let first = min(baseOffset, offset)
         readable = first

@@ -3,8 +3,8 @@ internal import InternalRecords
 package import Model
 package import Records
 
-/// The state of the copy of one log. The tracker follows transactions by reading the batch headers, and decompresses
-/// only the records of `__consumer_offsets`.
+/// The state of the copy of one log. The tracker follows transactions by reading the batch headers and the transaction
+/// markers. It decodes data records only in `__consumer_offsets` and in the schema registry's topic.
 package struct LogTracker {
     /// The outcome of reading one fetch response.
     package struct Read {
@@ -16,9 +16,10 @@ package struct LogTracker {
         package var maxProducerID = ProducerID.none
         /// The end of the last batch that is not a transaction marker, or zero if there is no such batch.
         package var dataEnd = Offset.zero
-        /// The highest schema ID of each context, if the log belongs to the topic of the schema registry.
+        /// The highest schema ID in each schema registry context, if the log belongs to the schema registry's topic.
         var highestSchemaIDs: [String: Int64] = [:]
-        /// True if a batch has a producer ID that no controller allocates.
+        /// True if a batch has a producer ID from the range that no controller allocates. Topic restores and the schema
+        /// registry choose such IDs themselves.
         var hasSelfAssignedProducer = false
         /// The base offset, the largest timestamp and the size in bytes of each new batch.
         var headers: [(baseOffset: Offset, maxTimestamp: Timestamp, size: Int)] = []
@@ -48,17 +49,18 @@ package struct LogTracker {
     package var confirmedEpoch: LeaderEpoch?
     /// The offset of the last fetch, if that fetch failed with `OFFSET_OUT_OF_RANGE`.
     var outOfRangeOffset: Offset?
-    /// True if this copy replaces a copy that may have missed tombstones, and has not caught up yet.
+    /// True while the log is being copied again for a reason other than truncation, for example because the previous
+    /// copy may have missed tombstones. The value becomes false when the new copy has caught up.
     var isRepeatedCopy = false
     /// The time of the first failure to read this log since the log was last read for a restore point.
     var failingSince: Instant?
-    /// True if the copy may lag far behind the leader, because an earlier backup process started the copy or a copy
-    /// pass could not read the log. The value becomes false when the copy has caught up.
+    /// True if the copy may lag far behind the leader, because an earlier backup process started the copy or the log
+    /// was unreadable. The value becomes false when the copy has caught up.
     var isBehind = false
-    /// The evidence that the log has never had a record, or nil if the log may have records.
+    /// The leader's last report that the log has never had a record, or nil if the log may have records.
     var emptyLog: EmptyLog?
     var probes = LogProbes()
-    /// The transaction runs whose marker has been read since `holdChanges()`.
+    /// The transactions whose commit or abort marker has been read since `holdChanges()`.
     private var finishedRuns: [TransactionRun] = []
     /// The non-transactional offset commits that were read since `holdChanges()`.
     private var heldCommits: [OffsetCommit] = []
@@ -76,7 +78,7 @@ package struct LogTracker {
         self.progress = progress ?? LogProgress(position: .zero, lastEpoch: .none, openRuns: [])
     }
 
-    /// Creates the tracker of a copy that is not part of a backup.
+    /// Creates the tracker of a log that a cluster mirror copies. Such a log has no backup metadata.
     package init(_ partition: TopicPartition, progress: LogProgress, lastBatch: RecordBatchHeader?)
     {
         let log = ArchivedLog(
@@ -91,11 +93,12 @@ package struct LogTracker {
     /// The number of committed group offsets that the tracker stores.
     package var groupOffsetCount: Int { commits.count }
 
-    /// The transaction runs that the next cut must either include or exclude.
+    /// The open transactions in this log, preceded by the transactions that have ended since `holdChanges()`. The
+    /// search for a `ConsistentCut` must decide whether to include each of these transactions.
     package var runs: [TransactionRun] { finishedRuns + progress.openRuns }
 
-    /// Returns the next fetch from the leader in `leaderEpoch`, which repeats the last copied batch if that batch must
-    /// be compared.
+    /// Returns the next fetch to send to the leader in `leaderEpoch`. The fetch requests the last copied batch again if
+    /// that batch must be compared with the leader's log.
     ///
     /// If the leader's log ends before the copy ends, the leader cannot return the last copied batch. The fetch then
     /// starts at the end of the copy, so that the response reveals whether the leader has lost records.
@@ -106,7 +109,8 @@ package struct LogTracker {
             lastFetchedEpoch: progress.lastEpoch, leaderEpoch: leaderEpoch)
     }
 
-    /// Returns the cut of a log that cannot be read. The cut has all copied batches, and aborts the open transactions.
+    /// Returns the offset range that a restore point has for a log that cannot be read at present. The range has all
+    /// copied batches, and a restore aborts the open transactions.
     func cutOfCopiedBatches(leaderEpoch: LeaderEpoch) -> LogCut {
         LogCut(
             offsets: logStartOffset..<max(logStartOffset, progress.position),
@@ -117,18 +121,19 @@ package struct LogTracker {
     }
 
     /// Holds back the offset commits and the completed transactions that are read from now on, until
-    /// `releaseChanges()`. These changes may lie beyond the next cut.
+    /// `releaseChanges()`. These changes may lie beyond the end offsets of the next `ConsistentCut`.
     package mutating func holdChanges() { isHolding = true }
 
-    /// Applies the offset commits that were read since `holdChanges()`, and forgets the finished runs. Every later cut
-    /// contains these commits and runs.
+    /// Applies the offset commits that were read since `holdChanges()`, and forgets the transactions that have ended.
+    /// Every later `ConsistentCut` includes these commits and transactions.
     package mutating func releaseChanges() {
         isHolding = false
         Self.merge(heldCommits + finishedRuns.filter(\.isCommitted).flatMap(\.commits), &commits)
         (heldCommits, finishedRuns) = ([], [])
     }
 
-    /// Returns the committed offsets of a cut that includes these runs.
+    /// Returns the committed group offsets that result from applying the offset commits of the transactions in `runs`
+    /// to the offsets that the tracker has stored.
     package func groupOffsets(including runs: [TransactionRun]) -> [GroupPartition: GroupOffset] {
         var commits = commits
         Self.merge(runs.flatMap(\.commits), &commits)
@@ -142,8 +147,8 @@ package struct LogTracker {
 
     /// Records the log start offset. Returns the offsets that were deleted before they were copied.
     package mutating func advanceLogStart(to start: Offset) -> Range<Offset>? {
-        // A lower log start offset does not prove that the log has changed. The tracker therefore only requests a new
-        // comparison of the last copied batch.
+        // A lower log start offset does not prove that the log has changed. The tracker therefore only compares the
+        // last copied batch with the leader's log again.
         if start < leaderStartOffset { confirmedEpoch = nil }
         leaderStartOffset = start
         logStartOffset = max(logStartOffset, start)
@@ -243,7 +248,8 @@ package struct LogTracker {
         return read
     }
 
-    /// Adds a transactional batch to its producer's run. Returns the run if the batch is the marker that ends it.
+    /// Adds a transactional batch to its producer's open transaction. If the batch is a commit or abort marker, removes
+    /// that transaction from `open` and returns the transaction.
     private static func track(
         _ batch: RecordBatchView, _ commits: [OffsetCommit], in open: inout [TransactionRun]
     ) throws(RecordBatchError) -> TransactionRun? {

@@ -1,13 +1,15 @@
 internal import Model
 
-/// A restore point as the backup wrote it. A session compares each point with the previous point to extend the
-/// `BackupTimeline`.
+/// A restore point that the backup has written. The backup compares each restore point with the previous restore point,
+/// and records the differences in the `BackupTimeline`.
 package struct WrittenPoint: Sendable {
     let chain: Int64
     let time: Timestamp
     let clockTime: Timestamp
     let state: BackupState
 
+    /// Creates the restore point that a backup object holds.
+    ///
     /// - Parameter state: The state after the object of `manifest`, which must have a restore point.
     package init(_ manifest: ObjectManifest, _ state: BackupState) {
         chain = manifest.name.chain
@@ -16,15 +18,15 @@ package struct WrittenPoint: Sendable {
         self.state = state
     }
 
-    /// The chains that have records which this point lacks, because the backup could not read these records from the
-    /// cluster. Retention keeps these chains.
+    /// The numbers of the older backup chains that must not be deleted. These chains have records that this restore
+    /// point lacks, because the backup could not read these records from the cluster.
     package var neededChains: Set<Int64> {
         Set(state.unreadPartitions.values.filter { !$0.wasEmpty }.map(\.lastReadChain))
             .union(state.earlierCopies.values.joined().map(\.chain))
     }
 
-    /// Returns the earlier copies that a log of this point replaces and has not been compared with yet, followed by the
-    /// log's own copy.
+    /// Returns the backup copies of one partition, oldest first. The last element is the copy in this restore point.
+    /// The other elements are earlier copies that still have to be compared with that copy.
     func copies(of id: LogID) -> [EarlierCopy] {
         let own = state.cuts[id].map {
             EarlierCopy(
@@ -35,13 +37,14 @@ package struct WrittenPoint: Sendable {
         return (state.earlierCopies[id] ?? []) + (own.map { [$0] } ?? [])
     }
 
-    /// Returns the copies of a log with which the log `successor` of the next point must be compared. The result omits
-    /// the log's own copy if the next point continues that copy.
+    /// Returns the backup copies of a partition with which the next restore point must be compared. The next restore
+    /// point belongs to the backup chain `next`, and has the partition as the log `successor`. The result omits this
+    /// restore point's copy if the next restore point merely continues that copy.
     func copies(of id: LogID, replacedBy successor: LogID, inChain next: Int64) -> [EarlierCopy] {
         chain == next && id == successor ? state.earlierCopies[id] ?? [] : copies(of: id)
     }
 
-    /// Returns the copy with the most offsets for each partition.
+    /// Returns, for each partition, the backup copy that has the most offsets.
     func largestCopies(of partitions: [RestorePoint.Partition]) -> [EarlierCopy] {
         partitions.compactMap { copies(of: $0.id).max { $0.offsetCount < $1.offsetCount } }
     }

@@ -22,8 +22,9 @@ package import Model
 ///
 /// Transaction markers do not identify their transaction, so rule 2 may include more runs than are necessary.
 package struct ConsistentCut {
-    /// The high watermarks and the transaction runs of one log. `runs` contains the runs that are still open at the end
-    /// of the copied batches, and the runs that ended after the first reading of the high watermarks began.
+    /// The input of the search for one log: the log's high watermarks and transactions. `runs` contains the
+    /// transactions that are still open at the end of the copied batches. It also contains the transactions that ended
+    /// after the first reading of the high watermarks began.
     package struct Log {
         let partition: TopicPartition
         /// The log's high watermark at each reading, oldest first. The log has been copied up to the last of these high
@@ -43,8 +44,8 @@ package struct ConsistentCut {
         }
     }
 
-    /// The error that identifies a transaction which the cut can neither include nor exclude yet. Further readings of
-    /// the high watermarks may allow a decision.
+    /// The error that identifies a transaction for which the search cannot determine yet whether the consistent cut
+    /// must include it. Further readings of the high watermarks may allow a decision.
     package struct Undecided: Error, Hashable {
         package let partition: TopicPartition
         package let producerID: ProducerID
@@ -64,10 +65,11 @@ package struct ConsistentCut {
     private var runsByProducer: [ProducerID: [RunIndex]] = [:]
     private var logsByPartition: [TopicPartition: Int] = [:]
     private var included: Set<RunIndex> = []
-    /// The included runs to which the rules have not been applied yet.
+    /// The transactions that have been included in the cut, and whose effect on the other logs `applyRules(to:)` has
+    /// not examined yet.
     private var pending: [RunIndex] = []
 
-    /// Computes the cut.
+    /// Computes an end offset for each log, so that each transaction is either complete or absent.
     ///
     /// - Parameter settled: For each interval between two readings of the high watermarks, the producers for which no
     ///   transaction marker was being written. There must be at least one interval.
@@ -83,7 +85,7 @@ package struct ConsistentCut {
         }
         for log in logs.indices { extend(log, to: logs[log].highWatermarks[0]) }
         // When the high watermarks were first read, a transaction may have had its marker in one log but not yet in
-        // another log. Include every run that may belong to such a transaction.
+        // another log. Include all batches that may belong to such a transaction.
         for producer in runsByProducer.keys.sorted() {
             for index in runsByProducer[producer] ?? [] where !isLater(index, thanMarkerIn: 0) {
                 try require(index)
@@ -92,13 +94,14 @@ package struct ConsistentCut {
         while let index = pending.popLast() { try applyRules(to: index) }
     }
 
-    /// Returns the included runs of a log.
+    /// Returns the committed transactions of one log that the cut includes. `log` is the index of the log.
     package func includedRuns(of log: Int) -> [TransactionRun] {
         logs[log].runs.indices.filter { included.contains(RunIndex(log: log, run: $0)) }
             .map { logs[log].runs[$0] }
     }
 
-    /// Returns the markers that a restore must append for the runs that are open at the end of the cut.
+    /// Returns the commit and abort markers that a restore must append to a log, for the transactions that are open at
+    /// the cut's end offset.
     func markers(of log: Int) -> [LogCut.Marker] {
         logs[log].runs.enumerated().compactMap { index, run in
             guard run.offsets.lowerBound < ends[log], run.markerOffset ?? ends[log] >= ends[log]
@@ -132,22 +135,24 @@ package struct ConsistentCut {
         }
     }
 
-    /// Returns true if the run provably belongs to a later transaction than every marker of the same producer that is
-    /// below the high watermarks of the reading with the index `sweep`.
+    /// Returns true if a producer's batches (`index`) provably belong to a later transaction than the producer's
+    /// markers that are below the high watermarks of one reading. `sweep` is the index of that reading of the high
+    /// watermarks.
     private func isLater(_ index: RunIndex, thanMarkerIn sweep: Int) -> Bool {
         let (log, run) = (logs[index.log], self[index])
         // All batches of a transaction are below the high watermarks before the transaction's first marker is written.
-        // A run that first appears two or more readings after the marker therefore belongs to a later transaction.
+        // Batches that first appear two or more readings of the high watermarks after the marker therefore belong to a
+        // later transaction.
         if log.sweep(seeing: run.offsets.lowerBound) > sweep + 1 { return true }
-        // Once the coordinator is no longer writing markers for the producer, all markers of the transaction are below
-        // the high watermarks. If the next reading still does not cover this run's marker, the run therefore belongs to
-        // a later transaction.
+        // Once the coordinator has finished writing a transaction's markers, all these markers are below the high
+        // watermarks. A marker that is still beyond the next reading of the high watermarks therefore belongs to a
+        // later transaction.
         let next = (sweep..<settled.count).first { settled[$0].contains(run.producerID) }
         return next.map { log.sweep(seeing: run.markerOffset) > $0 + 1 } ?? false
     }
 
-    /// Includes the records that a consumer had read when it committed `offset`. The consumer cannot have read beyond
-    /// the high watermark of the reading with the index `sweep`.
+    /// Extends the cut of an input partition to the records that a consumer had read when it committed `offset`.
+    /// `sweep` is the index of a reading of the high watermarks beyond which the consumer cannot have read.
     private mutating func includeInput(of log: Int, before offset: Offset, visibleIn sweep: Int) {
         let end = min(offset, logs[log].highWatermarks[sweep])
         extend(log, to: end)
@@ -165,8 +170,8 @@ package struct ConsistentCut {
         }
     }
 
-    /// Includes a run that may belong to an included transaction, unless the run was aborted. Throws if the run is
-    /// still open.
+    /// Includes a producer's batches in the cut if they were committed, because they may belong to a transaction that
+    /// the cut already includes. Throws if the transaction of these batches is still open.
     private mutating func require(_ index: RunIndex) throws(Undecided) {
         guard self[index].markerOffset != nil else { throw undecided(index) }
         includeIfCommitted(index)

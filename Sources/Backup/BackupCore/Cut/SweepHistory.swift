@@ -4,9 +4,9 @@ package import Model
 /// for which no transaction marker was being written between these readings. The backup and the mirror both use this
 /// type.
 package struct SweepHistory {
-    /// The number of times that the high watermarks are read before each search for a cut.
+    /// The number of times that the high watermarks are read before each search for a `ConsistentCut`.
     package static let sweepsPerSearch = 3
-    /// The number of readings of the high watermarks after which an attempt to find a cut is abandoned.
+    /// The number of readings of the high watermarks after which an attempt to find a `ConsistentCut` is abandoned.
     package static let sweepsMax = 36
 
     /// The high watermarks that have been read for each partition, oldest first.
@@ -18,7 +18,7 @@ package struct SweepHistory {
     package init() {}
 
     /// Records the next high watermark of a partition. Returns false, and records nothing, if the high watermark is
-    /// missing or has decreased. The caller must then abandon the attempt.
+    /// missing or has decreased. The caller must then abandon the search for a `ConsistentCut`.
     ///
     /// - Parameter copiedEnd: The end offset of the partition's copy before the high watermarks were first read.
     package mutating func record(
@@ -39,7 +39,8 @@ package struct SweepHistory {
         highWatermarks[partition]?.last
     }
 
-    /// Computes the cut through these logs. Each log must have been copied up to its last recorded high watermark.
+    /// Computes an end offset for each log, so that each transaction is either complete or absent. Each log must have
+    /// been copied up to its last recorded high watermark.
     package func cut(through logs: [(partition: TopicPartition, runs: [TransactionRun])])
         throws(ConsistentCut.Undecided) -> ConsistentCut
     {

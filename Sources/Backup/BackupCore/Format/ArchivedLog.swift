@@ -1,8 +1,8 @@
 internal import Bytes
 package import Model
 
-/// The identifier of one copy of a partition's log within a chain. A partition gets a new identifier, and is copied
-/// again, if its topic is recreated or its log is truncated.
+/// The identifier of one copy of a partition's log within a backup chain. A partition gets a new identifier, and is
+/// copied again, if its topic is recreated or its log is truncated.
 package struct LogID: Hashable, Comparable, Sendable {
     package let rawValue: Int64
 
@@ -46,17 +46,18 @@ struct BatchFingerprint: Hashable, Sendable {
 
 /// The part of a log that belongs to a restore point.
 package struct LogCut: Hashable, Sendable {
-    /// A transaction marker that the restore appends, because the transaction is open at the end of the cut.
+    /// A transaction marker that the restore appends, because the transaction is open at the restore point's end
+    /// offset.
     package struct Marker: Hashable, Sendable {
         package let producerID: ProducerID
         package let producerEpoch: Int16
         package let isCommit: Bool
     }
 
-    /// The range from the log start offset to the end of the cut. The batch that contains the last offset is restored
-    /// completely.
+    /// The range from the log start offset to the restore point's end offset. The batch that contains the last offset
+    /// is restored completely.
     package let offsets: Range<Offset>
-    /// An epoch that is at least as high as the epoch of every batch in the cut.
+    /// A leader epoch that is at least as high as the leader epoch of every batch in `offsets`.
     package let leaderEpoch: LeaderEpoch
     package let markers: [Marker]
 }
@@ -67,20 +68,20 @@ package struct TransactionRun: Hashable, Sendable {
     package var producerEpoch: Int16
     /// The range from the first batch to the end of the last batch. Other producers' batches may lie in between.
     package var offsets: Range<Offset>
-    /// The offset of the transaction marker that ended the run, or nil if the run is still open.
+    /// The offset of the commit or abort marker, or nil if the transaction is still open.
     package var markerOffset: Offset?
     package var isCommitted = false
-    /// The group offsets that the run commits, if the partition belongs to `__consumer_offsets`.
+    /// The group offsets that the transaction commits, if the partition belongs to `__consumer_offsets`.
     var commits: [OffsetCommit] = []
 }
 
 extension TransactionRun {
-    /// Creates an open run that commits no group offsets.
+    /// Creates the value for an open transaction that commits no group offsets.
     package init(of producerID: ProducerID, epoch: Int16, offsets: Range<Offset>) {
         self.init(producerID: producerID, producerEpoch: epoch, offsets: offsets)
     }
 
-    /// The topics for which the run commits group offsets.
+    /// The topics for which the transaction commits group offsets.
     package var inputTopics: Set<Identifier> { Set(commits.map(\.key.partition.topic)) }
 }
 
@@ -171,7 +172,8 @@ extension BatchFingerprint: BackupCodable {
     }
 }
 
-/// Only open runs outside `__consumer_offsets` are stored. Such runs have neither a marker nor offset commits.
+/// The encoding of a transaction omits the marker and the offset commits. The backup stores only open transactions
+/// outside `__consumer_offsets`, which have neither a marker nor offset commits.
 extension TransactionRun: BackupCodable {
     init(from reader: inout ByteReader) throws(DecodeError) {
         self.init(
@@ -225,7 +227,8 @@ extension GroupPartition: BackupCodable {
     }
 }
 
-/// A consumer may commit any number, so the offset is not checked.
+/// The encoding of a committed offset. Decoding does not check the offset's range, because a consumer may commit any
+/// number.
 extension GroupOffset: BackupCodable {
     init(from reader: inout ByteReader) throws(DecodeError) {
         self.init(Offset(try reader.varlong()), metadata: try reader.decode())

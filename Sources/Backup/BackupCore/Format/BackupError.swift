@@ -4,11 +4,11 @@ internal import TextFormats
 /// A failure of a backup, a verification or a restore. The description is a complete message for the user.
 package struct BackupError: Error, Hashable, Sendable, CustomStringConvertible {
     package enum Kind: Hashable, Sendable {
-        /// An object is missing or corrupt.
+        /// A backup object is missing or corrupt.
         case damagedObject
         /// The encryption key is wrong, missing or not needed.
         case wrongKey
-        /// A later release wrote the backup.
+        /// A later release of Martlet wrote the backup, in a format that this release cannot read.
         case newerFormat
         /// Another process writes to the same location.
         case fenced
@@ -23,10 +23,10 @@ package struct BackupError: Error, Hashable, Sendable, CustomStringConvertible {
         self.description = description
     }
 
-    /// True if one object cannot be read. The restore points in earlier objects are not affected.
+    /// True if one backup object cannot be read. The restore points in earlier objects are not affected.
     package var isUnreadableObject: Bool { kind == .damagedObject || kind == .newerFormat }
 
-    /// Returns the error for an object whose content is invalid.
+    /// Returns the error for a backup object whose content is invalid.
     package static func corrupt(_ object: ObjectName, _ cause: String) -> BackupError {
         BackupError("The object \(object) is corrupt: \(cause).", kind: .damagedObject)
     }

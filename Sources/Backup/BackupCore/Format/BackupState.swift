@@ -1,8 +1,8 @@
 package import Bytes
 package import Model
 
-/// The state of a chain after one of its objects. Each object stores the changes since the previous object, and a
-/// checkpoint object stores the whole state.
+/// The state of a backup chain after one of its objects. Each object stores the changes since the previous object, and
+/// a checkpoint object stores the whole state.
 ///
 /// After an object that has a restore point, the state describes the cluster at that point.
 package struct BackupState: Equatable, Sendable {
@@ -21,17 +21,18 @@ package struct BackupState: Equatable, Sendable {
     /// The last copied batch of each log.
     var lastBatches: [LogID: BatchFingerprint] = [:]
     package internal(set) var nextLogID = LogID(0)
-    /// The start time of the last complete copy pass (see `BackupSession`). All records that were committed before this
-    /// time have been copied.
+    /// A time before which all committed records have been copied. It is the start time of the last pass that fetched
+    /// all logs up to their high watermarks.
     var caughtUpTime = Timestamp.none
     package internal(set) var timeline = BackupTimeline()
     /// The partitions that the backup could not read when it took the restore point.
     package internal(set) var unreadPartitions: [TopicPartition: UnreadPartition] = [:]
     /// The log start offset that each log's leader has reported.
     var logStarts: [LogID: Offset] = [:]
-    /// The highest schema ID of each context of the schema registry, in all records that have been copied.
+    /// The highest schema ID in the copied records of the schema registry's topic, for each schema registry context.
     var highestSchemaIDs: [String: Int64] = [:]
-    /// The sequence number up to which a backup has read the chain back from the store and found it intact, or -1.
+    /// The sequence number of the last backup object that has been read back from the object store and found intact, or
+    /// -1. All earlier objects of the chain were intact too.
     package internal(set) var verifiedSequence: Int64 = -1
     var retentionSummaries: [LogID: RetentionSummary] = [:]
     /// The size in bytes of all copied batches of each log. The size is stored apart from `retentionSummaries`, because
@@ -39,17 +40,19 @@ package struct BackupState: Equatable, Sendable {
     var copiedBytes: [LogID: Int64] = [:]
     /// For each log, the offset from which the backup has stored all offsets without interruption.
     var copyStarts: [LogID: Offset] = [:]
-    /// The offsets of each log that the backup has skipped, because the leader could not serve them. The chain has
-    /// replacement batches for these offsets.
+    /// The offsets of each log that the backup has skipped, because the leader could not serve them. The backup stores
+    /// empty batches and abort markers in place of these offsets.
     var gaps: [LogID: [Range<Offset>]] = [:]
-    /// For each log of the restore point, the earlier copies of its partition that still have to be compared with it.
+    /// For each log, the earlier backup copies of the same partition that still have to be compared with the log, to
+    /// detect records that the source cluster has lost.
     var earlierCopies: [LogID: [EarlierCopy]] = [:]
-    /// The newest keys of each compacted log.
+    /// The most recently written keys of each compacted log, with which the backup detects lost records.
     var keySamples: [LogID: KeySample] = [:]
 
     package init() {}
 
-    /// Encodes the differences from `old`. A checkpoint is encoded as the differences from an empty state.
+    /// Encodes the differences from `old`. To encode the whole state, as a checkpoint object needs it, encode the
+    /// differences from an empty state.
     func changes(since old: BackupState) -> SharedBytes {
         var writer = ByteWriter(capacity: 1024)
         logs.encodeChanges(since: old.logs, to: &writer)
@@ -79,7 +82,7 @@ package struct BackupState: Equatable, Sendable {
         return writer.finish()
     }
 
-    /// Applies the changes of the chain's next object.
+    /// Applies the changes of the backup chain's next object.
     package mutating func apply(_ manifest: ObjectManifest) throws(BackupError) {
         if manifest.isCheckpoint { self = BackupState() }
         var reader = ByteReader(manifest.stateChanges)
@@ -97,27 +100,27 @@ package struct BackupState: Equatable, Sendable {
             maxProducerID = ProducerID(try reader.number())
             nextLogID = try reader.decode()
             caughtUpTime = try reader.decode()
-            // Format 1 ends here.
+            // A state in backup format 1 has no further fields.
             if reader.remaining > 0 { try timeline.applyChanges(from: &reader) }
-            // Format 2 ends here.
+            // A state in backup format 2 has no further fields.
             if reader.remaining > 0 {
                 try unreadPartitions.applyChanges(from: &reader)
                 try logStarts.applyChanges(from: &reader)
                 try highestSchemaIDs.applyChanges(from: &reader)
                 verifiedSequence = try reader.number(upTo: manifest.name.sequence)
             }
-            // Format 3 ends here.
+            // A state in backup format 3 has no further fields.
             if reader.remaining > 0 {
                 try retentionSummaries.applyChanges(from: &reader)
                 try copiedBytes.applyChanges(from: &reader)
                 try copyStarts.applyChanges(from: &reader)
             }
-            // Format 4 ends here.
+            // A state in backup format 4 has no further fields.
             if reader.remaining > 0 {
                 try gaps.applyChanges(from: &reader)
                 try earlierCopies.applyChanges(from: &reader)
             }
-            // Format 5 ends here.
+            // A state in backup format 5 has no further fields.
             if reader.remaining > 0 { try keySamples.applyChanges(from: &reader) }
             try reader.finish()
         } catch {

@@ -4,11 +4,12 @@ package import Model
 /// The events that preceded a restore point: changes of topics, outages of the backup and corrections of its clock.
 ///
 /// The timeline is part of the `BackupState`, so a reader learns about earlier losses without reading earlier points.
-/// It covers all chains that existed when the point's chain got its first point.
+/// The timeline also has the events of the older backup chains that still existed when this chain got its first restore
+/// point.
 package struct BackupTimeline: Equatable, Sendable {
     /// An event between two consecutive restore points.
     package struct Event: Equatable, Sendable {
-        /// The raw values are part of the backup format.
+        /// The type of an event. The raw values are part of the backup format.
         package enum Kind: String, Sendable {
             case added
             /// The topic was deleted or excluded, or the backup lost the permission to read the topic.
@@ -21,17 +22,18 @@ package struct BackupTimeline: Equatable, Sendable {
             case deletedEarly
             /// Retention removed more than half of the topic's offsets at once.
             case shortened
-            /// The sum of the losses that did not fit into the timeline.
+            /// The summary of the data losses that were dropped from the timeline because of its size limit.
             case unlistedLosses
-            /// The backup took no point although a point was due.
+            /// The backup took no restore point although a point was due.
             case outage
             case clockSetBack
-            /// The earlier points have format 1, which has no timeline.
+            /// The timeline starts at this event, because the earlier restore points have backup format 1, which has no
+            /// timeline.
             case timelineStarted
         }
 
         package let kind: Kind
-        /// The chain of the last point before the event.
+        /// The number of the backup chain that has the last restore point before the event.
         var chain: Int64
         /// The times of the restore points before and after the event. If the event is an outage of the backup or a
         /// correction of its clock, both values are wall-clock readings instead.
@@ -52,14 +54,16 @@ package struct BackupTimeline: Equatable, Sendable {
         func isLoss(at time: Timestamp) -> Bool { time < lossExpiry }
     }
 
-    /// The number of events beyond which the oldest events are dropped, starting with the events that are not losses.
+    /// The maximum number of events in the timeline. Beyond this limit, the oldest events that are not data losses are
+    /// dropped first, and then the oldest data losses.
     static let eventsMax = 1_000
     /// The highest time that the format can store.
     static let never = Timestamp(1 << 48)
 
     /// The events, keyed by ascending numbers, so that an object stores only the events that have changed.
     var entries: [Int64: Event] = [:]
-    /// The longest time between two points that is not an outage, or 0 if the point has format 1.
+    /// The longest time between two restore points that does not count as an outage of the backup. The value is 0 in
+    /// backup format 1, which has no timeline.
     var pointDistanceMaxMs: Int64 = 0
 
     /// The events, oldest first.

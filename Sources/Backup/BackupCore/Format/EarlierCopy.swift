@@ -1,22 +1,24 @@
 internal import Bytes
 internal import Model
 
-/// The copy of a partition in an earlier restore point. A new chain copies every partition again, and a chain can also
-/// repeat the copy of one partition. Until the backup has compared the two copies, the state keeps this description,
-/// and retention keeps the chain of the earlier copy (docs/design/backup.md).
+/// The description of a partition's copy in an earlier restore point (docs/design/backup.md).
+///
+/// Each new backup chain copies every partition again, and a running chain can also copy one partition again. The
+/// backup compares the new copy with the earlier copy to detect lost records. Until that comparison, the backup keeps
+/// this description, and does not delete the chain that has the earlier copy.
 struct EarlierCopy: Equatable, Sendable {
     let chain: Int64
-    /// The time of the last restore point that has this copy.
+    /// The time of the last restore point that has this copy of the partition.
     let time: Timestamp
     var offsets: Range<Offset>
-    /// The offsets that this copy lacks, because the leader could not serve them.
+    /// The offsets that this backup copy of the partition lacks, because the leader could not serve them.
     let gaps: [Range<Offset>]
     let lastBatch: BatchFingerprint?
     let summary: RetentionSummary
 
     var offsetCount: Int64 { offsets.upperBound - offsets.lowerBound }
 
-    /// Returns true if this copy has an offset that lies in one of the ranges.
+    /// Returns true if this backup copy of the partition has an offset that lies in one of the ranges.
     func hasOffset(in ranges: [Range<Offset>]) -> Bool {
         ranges.map { $0.clamped(to: offsets) }.contains { range in
             !range.isEmpty && !gaps.contains { $0.clamped(to: range) == range }
@@ -25,7 +27,8 @@ struct EarlierCopy: Equatable, Sendable {
 }
 
 extension BackupState {
-    /// Returns the gaps of a log that lie within `offsets`.
+    /// Returns the ranges within `offsets` that the backup has skipped in a log, because the leader could not serve
+    /// them.
     func gaps(of log: LogID, within offsets: Range<Offset>) -> [Range<Offset>] {
         (gaps[log] ?? []).map { $0.clamped(to: offsets) }.filter { !$0.isEmpty }
     }

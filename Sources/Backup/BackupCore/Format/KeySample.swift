@@ -2,37 +2,40 @@ internal import Bytes
 internal import Model
 internal import Records
 
-/// The most recently written keys of a compacted log. The backup uses these keys to detect a rewind if compaction has
-/// removed the last batch of an earlier copy from the leader's log (docs/design/backup.md).
+/// The most recently written keys of a compacted log. The backup uses these keys to detect that the source's log has
+/// returned to an earlier state, even if compaction has removed the last batch of an earlier copy from the leader's log
+/// (docs/design/backup.md).
 ///
 /// Compaction removes a committed value only if a later record has the same key. A new copy must therefore have each
 /// sampled key of the earlier copy at the sampled offset or at a later offset, unless a tombstone has deleted the key
 /// and has expired.
 struct KeySample: Equatable, Sendable {
-    /// The newest copied value of one key.
+    /// The most recently copied record with one key. Tombstones are not sampled.
     struct Entry: Equatable, Sendable {
         let keyHash: UInt64
         let offset: Offset
         /// The producer whose open transaction has written the value, or `.none` if the value is committed.
         var openProducer = ProducerID.none
-        /// True if a new copy has the key at a lower offset. An expired tombstone cannot explain such a record, because
-        /// compaction removes the older records of a key before it removes the tombstone.
+        /// True if the partition's new backup copy has a record with this key below `offset`. An expired tombstone then
+        /// cannot explain why the sampled record is missing, because compaction removes a key's older records before it
+        /// removes the tombstone.
         var hasOlderRecord = false
     }
 
     static let keysMax = 16
 
-    /// The newest keys of this copy, in offset order.
+    /// The most recently written keys in the partition's current backup copy, in offset order.
     private(set) var newest: [Entry] = []
-    /// The sampled keys of earlier copies that are still missing from this copy. A key is missing until this copy has a
-    /// record with that key at the sampled offset or at a later offset.
+    /// The keys that were sampled in earlier backup copies of the partition, and that the current copy still lacks. A
+    /// key is removed when the current copy has a record with that key at the sampled offset or at a later offset.
     private(set) var expected: [Entry] = []
-    /// The time at which the backup last read the oldest of these earlier copies.
+    /// The time at which the backup last read the oldest copy from which `expected` has keys.
     private var expectedSince = Timestamp.none
 
     init() {}
 
-    /// Creates the sample of a copy that has no records yet and that replaces the copy of `earlier`.
+    /// Creates the sample for a partition that is copied again from its start. The new copy is expected to have the
+    /// committed keys in the sample `earlier`.
     ///
     /// - Parameter readTime: The time at which the backup last read the earlier copy up to its end.
     init(replacing earlier: KeySample, readTime: Timestamp) {
@@ -41,14 +44,14 @@ struct KeySample: Equatable, Sendable {
         expectedSince = earlier.expected.isEmpty ? readTime : earlier.expectedSince
     }
 
-    /// Receives the next copied batches.
+    /// Updates the sample with the keys in the next copied batches.
     mutating func add(_ batches: SharedBytes) {
         var sequence = RecordBatchSequence(batches)
         do throws(RecordBatchError) {
             while let batch = try sequence.next() { try add(batch) }
         } catch {
             // The backup copies a batch unchanged even if its records cannot be decoded. These records can replace or
-            // delete any sampled key, so the sample no longer proves a rewind.
+            // delete any sampled key, so the sample no longer proves that the source has lost records.
             self = KeySample()
         }
     }
@@ -84,9 +87,9 @@ struct KeySample: Equatable, Sendable {
         return hash.value
     }
 
-    /// Returns true if the source's log has returned to an earlier state: this copy lacks a value of an earlier copy,
-    /// and neither compaction nor retention can have removed that value. This copy must have reached the end of the
-    /// log.
+    /// Returns true if the source's log has returned to an earlier state. That is the case if the partition's new
+    /// backup copy lacks a sampled record of an earlier copy, and neither compaction nor retention can have removed
+    /// that record. The new copy must have reached the end of the log.
     func revealsRewind(logStart: Offset, tombstoneRetention: Duration, now: Timestamp) -> Bool {
         let mayHaveExpiredTombstones =
             now < expectedSince || now - expectedSince >= tombstoneRetention
@@ -95,7 +98,7 @@ struct KeySample: Equatable, Sendable {
         }
     }
 
-    /// Forgets the keys of the earlier copies.
+    /// Ends the comparison with the earlier backup copies of the partition, and forgets the keys that were expected.
     mutating func endComparison() { (expected, expectedSince) = ([], .none) }
 }
 

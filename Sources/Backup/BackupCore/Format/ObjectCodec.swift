@@ -23,21 +23,27 @@ package struct ObjectCodec: Sendable {
     package static let prefixSize = 35
     package static let keySize = 32
     private static let magic: UInt32 = 0x4D42_414B
-    /// Format 2 appends the clock reading to the manifest, and the timeline to the state. Format 3 appends a copy of
-    /// the previous manifest, and the fields of the state that follow the timeline. Format 4 appends the retention
-    /// summaries and the start offsets of the copies to the state. Format 5 appends the gaps and the earlier copies.
-    /// Format 6 appends the key samples. A chain can mix the formats.
+    /// The version of the backup format that this release writes. One backup chain can mix objects of several versions.
+    ///
+    /// - Version 2 adds the clock reading to the manifest, and the timeline to the state.
+    /// - Version 3 adds a copy of the previous manifest, and the state's fields from `unreadPartitions` to
+    ///   `verifiedSequence`.
+    /// - Version 4 adds `retentionSummaries`, `copiedBytes` and `copyStarts` to the state.
+    /// - Version 5 adds `gaps` and `earlierCopies`.
+    /// - Version 6 adds `keySamples`.
     private static let version: Int16 = 6
     private static let saltRange = 7..<23
 
     private let key: SharedBytes?
 
+    /// Creates a codec that encrypts the backup objects if `key` is not nil.
+    ///
     /// - Parameter key: The user's key of `keySize` bytes, or nil for a backup without encryption.
     package init(key: SharedBytes?) { self.key = key }
 
     // MARK: Encoding
 
-    /// Returns an object as consecutive byte buffers. Without encryption, the record batches are not copied.
+    /// Returns a backup object as consecutive byte buffers. Without encryption, the record batches are not copied.
     ///
     /// - Parameter salt: A random value. A writer also uses the salt to recognize an object that it has uploaded
     ///   itself.
@@ -73,7 +79,7 @@ package struct ObjectCodec: Sendable {
 
     // MARK: Decoding
 
-    /// Checks the fixed fields at the start of an object, and returns the position at which the manifest ends.
+    /// Checks the fixed fields at the start of a backup object, and returns the position at which the manifest ends.
     package func manifestEnd(of name: ObjectName, in start: SharedBytes) throws(BackupError) -> Int
     {
         guard start.count >= Self.prefixSize, start.integer(at: 0) == Self.magic else {
@@ -101,7 +107,7 @@ package struct ObjectCodec: Sendable {
         return Self.prefixSize + size
     }
 
-    /// Decodes the manifest from the start of an object.
+    /// Decodes the manifest from the start of a backup object.
     package func manifest(
         of name: ObjectName, in start: SharedBytes
     ) throws(BackupError) -> ObjectManifest {
@@ -132,7 +138,7 @@ package struct ObjectCodec: Sendable {
     /// Checks and decrypts the chunks with the given indexes.
     ///
     /// - Parameters:
-    ///   - start: The start of the object, at least `prefixSize` bytes.
+    ///   - start: The start of the backup object, at least `prefixSize` bytes.
     ///   - bytes: The part of the object from the first to the last of these chunks.
     ///   - onDamage: Receives the index and the error of each corrupt chunk. The result omits the corrupt chunks.
     package func chunks(

@@ -16,19 +16,19 @@ package struct ObjectManifest: Equatable, Sendable {
     }
 
     package internal(set) var name: ObjectName
-    /// A random ID that all objects of a chain share.
+    /// A random ID that all objects of a backup chain share.
     package let chainID: UUID
     /// The ID of the source cluster.
     package let clusterID: String
     /// The sequence number of the newest checkpoint at or before this object. A checkpoint is an object that stores the
     /// whole `BackupState`.
     package internal(set) var checkpointSequence: Int64 = 0
-    /// The time of the chain's first restore point, or `.none`.
+    /// The time of the backup chain's first restore point, or `.none`.
     package internal(set) var firstPointTime = Timestamp.none
     /// The time of the newest restore point at or before this object, or `.none`. The times of the restore points
-    /// increase within a chain.
+    /// increase within a backup chain.
     package internal(set) var newestPointTime = Timestamp.none
-    /// The sequence number of the object that has the newest restore point, or -1.
+    /// The sequence number of the backup object that has the newest restore point, or -1.
     package internal(set) var newestPointSequence: Int64 = -1
     package internal(set) var pointCount: Int64 = 0
     package internal(set) var chunks: [Chunk] = []
@@ -36,20 +36,22 @@ package struct ObjectManifest: Equatable, Sendable {
     /// The reading of the backup's clock at the newest restore point. After the clock was set back, this reading is
     /// earlier than `newestPointTime`.
     package internal(set) var newestClockTime = Timestamp.none
-    /// The sequence number of the newest point whose clock reading is earlier than the previous reading, or -1.
+    /// The sequence number of the newest backup object at whose restore point the clock had been set back since the
+    /// previous restore point, or -1.
     package internal(set) var clockSetBackSequence: Int64 = -1
-    /// The encoded manifest of the previous object, without the sizes and checksums of its chunks. With this copy, the
-    /// loss of one object does not make the state of the later objects unknown. Empty before format 3.
+    /// The encoded manifest of the previous backup object, without the sizes and checksums of its chunks. If the
+    /// previous object is lost, a reader uses this copy to rebuild the `BackupState` of the later objects. The value is
+    /// empty in backup formats 1 and 2.
     var previousCopy = SharedBytes.empty
 
     var isCheckpoint: Bool { checkpointSequence == name.sequence }
 
-    /// Whether the state after this object is a restore point.
+    /// True if this backup object completes a restore point.
     package var hasPoint: Bool { newestPointSequence == name.sequence }
 
     /// Encodes this manifest for the `previousCopy` of the next manifest.
     ///
-    /// - Parameter unlisted: The object's chunks, if the codec has not added them to this manifest yet.
+    /// - Parameter unlisted: The backup object's chunks, if the codec has not added them to this manifest yet.
     func encodedCopy(adding unlisted: [LogChunk] = []) -> SharedBytes {
         var copy = self
         copy.previousCopy = .empty
@@ -60,7 +62,7 @@ package struct ObjectManifest: Equatable, Sendable {
         return writer.finish()
     }
 
-    /// Returns the copy of the previous object's manifest, or nil if this manifest has no copy.
+    /// Returns the copy of the previous backup object's manifest, or nil if this manifest has no copy.
     package func previous() throws(BackupError) -> ObjectManifest? {
         guard !previousCopy.isEmpty else { return nil }
         var reader = ByteReader(previousCopy)
@@ -69,7 +71,7 @@ package struct ObjectManifest: Equatable, Sendable {
         }
     }
 
-    /// Groups the selected chunks into ranges of the object, each of which is read with one request.
+    /// Groups the selected chunks into ranges of the backup object, each of which is read with one request.
     ///
     /// - Parameters:
     ///   - manifestEnd: The position of the first chunk in the object.
@@ -104,12 +106,12 @@ extension ObjectManifest: BackupCodable {
             pointCount: try reader.number(), chunks: try reader.decode(),
             stateChanges: try reader.decode())
         guard checkpointSequence >= 0 else { throw .invalidValue("checkpoint") }
-        // Format 1 ends here.
+        // A manifest in backup format 1 has no further fields.
         newestClockTime = newestPointTime
         guard reader.remaining > 0 else { return }
         newestClockTime = try reader.decode()
         clockSetBackSequence = try reader.number(upTo: newestPointSequence)
-        // Format 2 ends here.
+        // A manifest in backup format 2 has no further fields.
         if reader.remaining > 0 { previousCopy = try reader.decode() }
     }
 

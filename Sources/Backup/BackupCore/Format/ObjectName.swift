@@ -5,7 +5,7 @@
 package struct ObjectName: Hashable, Sendable, CustomStringConvertible {
     /// The prefix of all keys of a backup.
     package static let keyPrefix = "chain-"
-    /// The highest chain number. A longer number would not keep its order in a listing.
+    /// The highest backup chain number. A longer number would not keep its order in a listing.
     package static let chainMax: Int64 = 999_999
     private static let chainWidth = 6
     private static let sequenceWidth = 12
@@ -27,7 +27,7 @@ package struct ObjectName: Hashable, Sendable, CustomStringConvertible {
         guard description == key, self.chain <= Self.chainMax else { return nil }
     }
 
-    /// The object's key.
+    /// The backup object's key.
     package var description: String {
         "\(Self.keyPrefix)\(Self.padded(chain, Self.chainWidth))/\(Self.padded(sequence, Self.sequenceWidth))"
     }
@@ -38,27 +38,30 @@ package struct ObjectName: Hashable, Sendable, CustomStringConvertible {
 }
 
 /// The keys of end pointers. An *end pointer* is a small object whose key names the object with the newest restore
-/// point of a chain, such as `backup-end-000001-000000000042`. The end pointer reveals that the last objects of the
-/// chain have been removed (docs/design/backup.md).
+/// point of a backup chain, such as `backup-end-000001-000000000042`. The end pointer reveals that the last objects of
+/// the chain have been removed (docs/design/backup.md).
 extension ObjectName {
-    /// The key prefix of all end pointers. This prefix sorts before `keyPrefix`, so a tool that copies the bucket in
-    /// key order copies the end pointers first. If that tool is interrupted, the end pointers reveal the missing
-    /// objects.
+    /// The key prefix of all end pointers. An end pointer is a small object that names a backup chain's newest restore
+    /// point. This prefix sorts before `keyPrefix`, so a tool that copies the bucket in key order copies the end
+    /// pointers first. If that tool is interrupted, the end pointers reveal the missing objects.
     package static let endPointerPrefix = "backup-end-"
 
-    /// Parses the key of an end pointer. Returns nil for any other key.
+    /// Parses the key of an end pointer, which is a small object that names a chain's newest restore point. Returns nil
+    /// for any other key.
     package init?(endPointerKey key: String) {
         let numbers = key.dropFirst(Self.endPointerPrefix.count).split(separator: "-")
         self.init(key: Self.keyPrefix + numbers.joined(separator: "/"))
         guard endPointerKey == key else { return nil }
     }
 
-    /// The prefix of the keys of the end pointers that belong to this object's chain.
+    /// The key prefix of the end pointers of this object's backup chain. An end pointer is a small object that names
+    /// the chain's newest restore point.
     package var endPointerPrefixOfChain: String {
         "\(Self.endPointerPrefix)\(Self.padded(chain, Self.chainWidth))-"
     }
 
-    /// The key of the end pointer object that marks this object as the newest restore point of its chain.
+    /// The key of a small object (an end pointer) whose existence records that this object has the newest restore point
+    /// of its backup chain.
     package var endPointerKey: String {
         endPointerPrefixOfChain + Self.padded(sequence, Self.sequenceWidth)
     }

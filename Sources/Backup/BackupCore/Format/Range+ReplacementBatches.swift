@@ -6,7 +6,8 @@ internal import Records
 extension Range<Offset> {
     /// The number of offsets that one empty batch covers at most. A batch must cover fewer than 2^31 offsets.
     private static let batchOffsetsMax: Int64 = 1 << 30
-    /// The limit on the size of a lost range, which bounds the number of empty batches.
+    /// The maximum number of lost offsets that can be replaced in one call. The limit bounds the number of empty
+    /// batches.
     private static let offsetsMax: Int64 = 1 << 44
 
     /// Returns the text that names these offsets in a message, such as "Offsets 3 to 5 of orders-0".

@@ -4,20 +4,20 @@ internal import Bytes
 
 /// A consistent state of the source cluster at one time, to which a cluster can be restored.
 package struct RestorePoint: Sendable {
-    /// A partition and the part of its log that belongs to the point.
+    /// A partition and the part of its log that belongs to the restore point.
     package struct Partition: Sendable {
         package let id: LogID
         package let log: ArchivedLog
         package let cut: LogCut
 
-        /// Returns true if a chunk of this log has records that belong to the point, at or after `offset`.
+        /// Returns true if a chunk of this log has records that belong to the restore point, at or after `offset`.
         package func needs(_ chunk: ObjectManifest.Chunk, from offset: Offset = .zero) -> Bool {
             let start = max(offset, cut.offsets.lowerBound)
             return start < cut.offsets.upperBound
                 && chunk.offsets.overlaps(start..<cut.offsets.upperBound)
         }
 
-        /// Returns this partition with only the given offsets, which must be within its cut.
+        /// Returns this partition with only the given offsets, which must be within `cut.offsets`.
         package func limited(to offsets: Range<Offset>) -> Partition {
             Partition(
                 id: id, log: log,
@@ -25,7 +25,7 @@ package struct RestorePoint: Sendable {
         }
     }
 
-    /// The manifest of the object that completes the point.
+    /// The manifest of the backup object that completes the restore point.
     package let manifest: ObjectManifest
     package let state: BackupState
     /// The partitions in ascending order. The partitions of a topic are numbered from 0 without gaps.
@@ -92,7 +92,7 @@ extension [MetadataRecord] {
 }
 
 extension [RestorePoint.Partition] {
-    /// The total number of offsets in the cuts.
+    /// The total number of offsets that the restore point has in these partitions.
     var offsetCount: Int64 {
         map(\.cut.offsets).reduce(0) { $0.addingWithinFormatLimit($1.upperBound - $1.lowerBound) }
     }
@@ -112,9 +112,9 @@ extension ConfigRecord {
     /// values are defaults, because the brokers of the restored cluster may have other defaults.
     package static let retentionNames = ["cleanup.policy", "retention.bytes", "retention.ms"]
 
-    /// Returns this config as it applies to a restored topic with the given replication factor, which limits
-    /// `min.insync.replicas`. Returns nil if the config refers to the brokers, the remote storage or an earlier
-    /// restore of the source cluster.
+    /// Returns this config adapted to a restored topic, or nil if the restored topic must not have the config.
+    /// `min.insync.replicas` is limited to `replicationFactor`. The result is nil for configs that refer to the source
+    /// cluster's brokers, to its remote storage, or to an earlier restore.
     ///
     /// - Parameter isTiered: Whether the restored topic uses tiered storage, and thus keeps the configs for it.
     package func adapted(toReplicationFactor replicationFactor: Int, isTiered: Bool = false)

@@ -6,7 +6,8 @@ package struct RetentionLimits: Equatable, Sendable {
     private(set) var ageMs: Int64
     private(set) var bytes: Int64
 
-    /// Returns nil unless the topic's configs include the cleanup policy and both limits.
+    /// Reads the limits from a topic's configs. Returns nil if `cleanup.policy`, `retention.ms` or `retention.bytes` is
+    /// missing.
     package init?(configs: [String: String]) {
         guard let policies = configs["cleanup.policy"]?.split(whereSeparator: ", ".contains),
             let ageMs = configs["retention.ms"].flatMap({ Int64($0) }),
@@ -32,8 +33,9 @@ package struct RetentionLimits: Equatable, Sendable {
     }
 }
 
-/// A sample of one log's batches, and the longest retention that the log has had in this chain. The backup uses the
-/// summary to distinguish regular retention from DeleteRecords and from a lowered retention (docs/design/backup.md).
+/// A sample of one log's batches, and the longest retention that the log has had in this backup chain. The backup uses
+/// the summary to distinguish regular retention from DeleteRecords and from a lowered retention
+/// (docs/design/backup.md).
 struct RetentionSummary: Equatable, Sendable {
     struct Sample: Equatable, Sendable {
         let baseOffset: Offset
@@ -42,10 +44,11 @@ struct RetentionSummary: Equatable, Sendable {
         let position: Int64
     }
 
-    /// The samples are about this fraction of the log's offsets apart. A summary thus has fewer than 20 samples.
+    /// The number of offsets in the log, divided by this value, is the approximate distance between two sampled
+    /// batches. A summary therefore has fewer than 20 samples.
     private static let spacingDivisor: Int64 = 8
 
-    /// The samples in ascending order. Only the first sample can be below the log start offset.
+    /// The sampled batches in offset order. Only the first sampled batch can be below the log start offset.
     private(set) var samples: [Sample] = []
     /// The longest retention settings that the backup has seen for this log's topic, or nil if the backup cannot read
     /// the topic's configs.
@@ -68,7 +71,8 @@ struct RetentionSummary: Equatable, Sendable {
         }
     }
 
-    /// Receives the current log start offset and the topic's current retention.
+    /// Drops the sampled batches that `logStart` makes unnecessary, and raises `limits` if the topic's current
+    /// retention keeps more records.
     mutating func update(logStart: Offset, limits current: RetentionLimits?) {
         samples.removeFirst(samples.lastIndex { $0.baseOffset <= logStart } ?? 0)
         guard var raised = current else { return }
@@ -93,7 +97,8 @@ struct RetentionSummary: Equatable, Sendable {
         guard limits.expiry(ofRecordAt: newest).rawValue > now.rawValue + tolerance else {
             return nil
         }
-        // The deleted records after the last sample can be as new as `now`.
+        // Use `now` as the timestamp, because the deleted records that follow the last sampled batch can be that
+        // recent.
         return limits.expiry(ofRecordAt: max(newest, now))
     }
 }

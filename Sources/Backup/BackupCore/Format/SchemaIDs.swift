@@ -7,15 +7,15 @@ internal import TextFormats
 /// and producers and copies of records may still use these IDs. A restore therefore makes the registry skip them.
 package enum SchemaIDs {
     package static let topic: Identifier = "_schemas"
-    /// The number of IDs that a restore skips in each context.
+    /// The number of schema IDs that a restore skips in each schema registry context.
     static let increase: Int64 = 100_000
     /// The highest value to which the registry raises its ID counter in one step.
     private static let counterMax = Int64(Int32.max) - (1 << 27)
     private static let contextsMax = 10_000
     private static let defaultContext = "."
 
-    /// Raises the highest ID of each context to the IDs in a batch of the registry's topic. Like the registry, this
-    /// method ignores records that are not JSON.
+    /// Updates `highest`, the highest schema ID of each schema registry context, with the IDs in one batch of the
+    /// registry's topic. Like the registry, this method ignores records that are not JSON.
     static func raise(_ highest: inout [String: Int64], to batch: RecordBatchView)
         throws(RecordBatchError)
     {
@@ -38,7 +38,8 @@ package enum SchemaIDs {
 }
 
 extension RestorePoint {
-    /// The records that a restore appends to the registry's topic. Each record raises the ID counter of one context.
+    /// The records that a restore appends to the schema registry's topic, so that the registry does not reuse the
+    /// schema IDs that were assigned after the restore point. Each record raises the ID counter of one context.
     package var schemaIDReservations: [(key: SharedBytes, value: SharedBytes)] {
         SchemaIDs.reservations(after: state.highestSchemaIDs)
     }

@@ -6,7 +6,7 @@ package import Model
 package struct UnreadPartition: Equatable, Sendable {
     /// The time of the last restore point for which the partition was read, or `.none`.
     package let lastReadTime: Timestamp
-    /// The chain of that restore point, or -1.
+    /// The number of the backup chain that has the restore point at `lastReadTime`, or -1.
     package let lastReadChain: Int64
     /// True if no record had ever been written to the partition when the backup last reached the partition's leader,
     /// and if the partition has had no leader since then.

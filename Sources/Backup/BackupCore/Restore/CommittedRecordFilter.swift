@@ -6,14 +6,14 @@ package import Records
 /// the chunks, because the marker that commits or aborts a transaction comes after the transaction's records.
 package struct CommittedRecordFilter: Sendable {
     private let cut: LogCut
-    /// The first offset of each producer's open transaction, during the first pass.
+    /// The first offset of each producer's open transaction, while `findTransactions(in:)` reads the chunks.
     private var open: [ProducerID: Offset] = [:]
     /// The offset ranges of each producer's aborted transactions, in ascending order.
     private var aborted: [ProducerID: [Range<Offset>]] = [:]
 
     package init(_ cut: LogCut) { self.cut = cut }
 
-    /// Reads the next chunk in the first pass.
+    /// Records the open and aborted transactions in the next chunk of batches. This is the first of the two passes.
     package mutating func findTransactions(in chunk: LogChunk) throws(RecordBatchError) {
         for batch in try batches(of: chunk) where batch.header.isTransactional {
             guard batch.header.isControl else {
@@ -28,8 +28,8 @@ package struct CommittedRecordFilter: Sendable {
         }
     }
 
-    /// Treats all open transactions as aborted at `lost`, the start of a lost offset range, because their markers may
-    /// be in that range.
+    /// Treats all open transactions as aborted, because their markers may be in a range of lost offsets. `lost` is the
+    /// first offset of that range.
     package mutating func abortTransactions(before lost: Offset) {
         for (producer, first) in open where first < lost {
             aborted[producer, default: []].append(first..<lost)
@@ -37,7 +37,8 @@ package struct CommittedRecordFilter: Sendable {
         open = [:]
     }
 
-    /// Returns the batches of a chunk that a `read_committed` consumer receives, in the second pass.
+    /// Returns the batches of a chunk that a `read_committed` consumer receives. All chunks must have been passed to
+    /// `findTransactions(in:)` first.
     package func committedBatches(in chunk: LogChunk) throws(RecordBatchError) -> [RecordBatchView]
     {
         try batches(of: chunk).filter { !$0.header.isControl && !isAborted($0) }

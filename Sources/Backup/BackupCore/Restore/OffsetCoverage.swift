@@ -2,33 +2,39 @@ internal import Bytes
 package import Model
 internal import Records
 
-/// A check that a chain's chunks contain only valid batches, and that they cover all offsets of every restore point.
+/// A check that a backup chain's chunks contain only valid batches, and that they cover all offsets of every restore
+/// point.
 package struct OffsetCoverage: Sendable {
-    /// The offsets that retention removed from the source cluster before they were copied.
+    /// The offsets that retention removed from the source cluster before the backup could copy them.
     package private(set) var missed: [(partition: TopicPartition, offsets: Range<Offset>)] = []
     package private(set) var batchCount: Int64 = 0
     package private(set) var state = BackupState()
     /// For each log, the contiguous range of offsets that ends with the log's newest chunk.
     private var covered: [LogID: Range<Offset>] = [:]
-    /// Whether `state` is the state after the last object. False from a skipped object until the next checkpoint.
+    /// True if `state` is the state after the last checked backup object. After a skipped object, the value is false
+    /// until the next object that stores the whole state (a checkpoint).
     package private(set) var hasState = false
     private var hasSkipped = false
 
     package init() {}
 
-    /// Returns the checkpoint at which a check must start, so that it notices whether the object `sequence` continues
-    /// the previous object.
+    /// Returns the sequence number of the last checkpoint before the object `sequence`. A checkpoint is an object that
+    /// stores the whole `BackupState`. A check must start there to verify that the object `sequence` continues the
+    /// offsets of the previous object.
     package static func checkpoint(before sequence: Int64) -> Int64 {
         max(0, sequence - 1) / BackupSession.checkpointInterval * BackupSession.checkpointInterval
     }
 
-    /// Skips an object whose manifest is unknown. The check continues at the next checkpoint.
+    /// Skips a backup object whose manifest cannot be read. The check resumes at the next object that stores the whole
+    /// state (a checkpoint).
     package mutating func skipObject() { (hasState, hasSkipped) = (false, true) }
 
-    /// Checks the chain's next object. The first object must be a checkpoint. If that object is not the first object
-    /// of its chain, the check assumes that the chain is complete up to that object.
+    /// Checks the backup chain's next object. The first checked object must store the whole state (a checkpoint). If
+    /// that object is not the first object of its chain, the check assumes that the chain is complete up to that
+    /// object.
     ///
-    /// - Parameter chunks: The chunks whose batches are checked too. The offsets come from the manifest.
+    /// - Parameter chunks: The chunks whose batches are checked too. The offsets of all chunks are checked from the
+    ///   manifest.
     package mutating func check(_ manifest: ObjectManifest, chunks: [LogChunk]) throws(BackupError)
     {
         for chunk in chunks { try checkBatches(of: chunk, in: manifest.name) }
@@ -56,8 +62,8 @@ package struct OffsetCoverage: Sendable {
         findOffsetsMissedAfterLastChunks()
     }
 
-    /// Finds the logs whose copy position is beyond the end of their last chunk. That happens when the log start offset
-    /// advances past records that were not copied.
+    /// Adds to `missed` the offsets between a log's last stored batch and the log's next fetch offset. Such offsets
+    /// exist if the log start offset has advanced past records that were not copied.
     private mutating func findOffsetsMissedAfterLastChunks() {
         let skipping = state.progress.filter { $0.value.position != covered[$0.key]?.upperBound }
         for (id, progress) in skipping.sorted(by: { $0.key < $1.key }) {

@@ -15,7 +15,8 @@ package struct PartitionRewriter: Sendable {
         package let bytes: SharedBytes
     }
 
-    /// The highest offset that can be kept. The limit bounds the number of empty batches before the first record.
+    /// The highest offset that a record can keep when it is restored with its original offset. The limit bounds the
+    /// number of empty batches before the first record.
     package static let keptOffsetMax = Offset(1 << 42)
     /// The uncompressed size in bytes at which a new batch starts.
     private static let batchBytesTarget = 512 << 10
@@ -35,6 +36,9 @@ package struct PartitionRewriter: Sendable {
     private var waitingGroups: [(group: Identifier, offset: GroupOffset)]
     private var translated: [Identifier: GroupOffset] = [:]
 
+    /// Creates the rewriter for the backed-up offsets `cut` of one partition, and for the partition's committed group
+    /// offsets.
+    ///
     /// - Parameters:
     ///   - keepsOffsets: Whether the records keep their offsets. Otherwise they are numbered from 0 without gaps.
     ///   - written: The end offset of the new log. Records before this offset are not written again.

@@ -22,8 +22,9 @@ package struct RestorePlan: Sendable {
     /// The amount that is added to each leader epoch, so that the new epoch exceeds any epoch that clients may have
     /// seen since the restore point.
     static let epochIncrease: Int32 = 1_000
-    /// The step by which the leader epochs of an attached topic are raised. The step is large so that a source cluster
-    /// that is still running does not reach the epochs of the restored cluster.
+    /// The step by which the restore raises the leader epochs of an attached topic. An attached topic keeps using its
+    /// remote segments in the source cluster's bucket. The step is large so that a source cluster that is still running
+    /// does not reach the epochs of the restored cluster.
     private static let attachedEpochStep: Int64 = 100_000
     /// The gap between the highest producer ID in the backup and the first producer ID that the restored cluster
     /// allocates. The gap also skips the IDs of producers that have no batch in the backup.
@@ -38,7 +39,8 @@ package struct RestorePlan: Sendable {
     package let point: RestorePoint
     /// The ID of the new cluster. The ID is a hash of the plan, so that nodes with different plans reject each other.
     package let clusterID: String
-    /// An ID of the replica placement. Plans for the same chain, brokers and replication factor have the same ID.
+    /// An ID of the replica placement. Plans for the same backup chain, brokers and replication factor have the same
+    /// ID.
     package let layoutID: UUID
     package private(set) var partitions: [Partition] = []
     private let brokers: [BrokerID]
@@ -46,12 +48,14 @@ package struct RestorePlan: Sendable {
     /// The committed offsets of each partition of `__consumer_offsets`.
     private var groupOffsets: [Int32: [(key: GroupPartition, value: GroupOffset)]] = [:]
 
+    /// Plans the restore of `point` to a new cluster.
+    ///
     /// - Parameters:
     ///   - brokers: The brokers of the new cluster, at least one.
     ///   - replicationFactor: The replication factor of all topics, or nil to keep each topic's own factor. It is
     ///     limited to the number of brokers.
-    ///   - attachedEpochs: The result of `firstEpoch` for each topic that continues its segments in the bucket of the
-    ///     source cluster (docs/design/backup.md).
+    ///   - attachedEpochs: The result of `firstEpoch` for each topic that keeps using its remote segments in the source
+    ///     cluster's bucket (docs/design/backup.md).
     package init(
         _ point: RestorePoint, brokers: Set<BrokerID>, replicationFactor: Int? = nil,
         attachedEpochs: [Identifier: LeaderEpoch] = [:]
@@ -83,9 +87,12 @@ package struct RestorePlan: Sendable {
         try addOffsetsTopic(replicationFactor: replicationFactor ?? Self.offsetsReplicationFactor)
     }
 
-    /// Returns the first leader epoch that the restored cluster uses for an attached topic, or nil if too few epochs
-    /// remain. The result exceeds the epochs of all segments in the bucket, including the segments of a cluster that
-    /// was restored earlier. Further elections in the source cluster do not change the result, so all nodes agree.
+    /// Returns the first leader epoch that the restored cluster uses for a topic that keeps using its remote segments
+    /// in the source cluster's bucket. Returns nil if too few epochs remain.
+    ///
+    /// The result exceeds the epochs of all segments in the bucket, including the segments of a cluster that was
+    /// restored earlier. Further elections in the source cluster do not change the result, so all nodes compute the
+    /// same epoch.
     package static func firstEpoch(
         ofAttached partitions: [RestorePoint.Partition], lastStoredEpoch: LeaderEpoch
     ) -> LeaderEpoch? {
@@ -150,8 +157,8 @@ package struct RestorePlan: Sendable {
     // MARK: Generated batches
 
     /// Returns the batches that the restore appends to a partition, starting at `offset`. For a partition from the
-    /// backup, these batches are the markers that end the open transactions, and the reservation of `SchemaIDs`.
-    /// For a partition of `__consumer_offsets`, these batches contain the committed offsets.
+    /// backup, these batches are the markers that end the open transactions, and the records that reserve schema IDs
+    /// (see `SchemaIDs`). For a partition of `__consumer_offsets`, these batches contain the committed offsets.
     package func closingBatches(
         of partition: Partition, at offset: Offset
     ) throws(BackupError) -> [SharedBytes] {

@@ -1,17 +1,20 @@
 package import Bytes
 package import Model
 
-/// An object that is missing or corrupt, or a run of missing objects.
+/// The description of a backup object that is missing or corrupt, or of several consecutive missing objects.
 package struct ObjectDamage: Sendable {
     package let object: ObjectName
     package let error: BackupError
-    /// The logs that had batches in the unreadable part of the object, or nil if the object's manifest is unknown.
+    /// The logs that had batches in the unreadable part of the backup object, or nil if the object's manifest is
+    /// unknown.
     let logs: Set<LogID>?
     /// The topics of `logs` in ascending order, or nil if these topics are unknown.
     package let topics: [Identifier]?
-    /// The position up to which each of `logs` had been copied after this object, where that position is known.
+    /// The position up to which each of `logs` had been copied after this backup object, where that position is known.
     fileprivate let progress: [LogID: LogProgress]
 
+    /// Creates the description of a backup object that cannot be read.
+    ///
     /// - Parameters:
     ///   - chunks: The chunks that cannot be read, or nil if the object's manifest is unknown.
     ///   - state: The state after the object, or nil if that state is unknown.
@@ -29,15 +32,16 @@ package struct ObjectDamage: Sendable {
     }
 }
 
-/// Offsets of a restore point that no readable object has.
+/// A range of offsets that cannot be restored, because the backup objects that held these offsets are missing or
+/// corrupt.
 package struct LostRange: Sendable {
     package let log: LogID
     package let partition: TopicPartition
     package let offsets: Range<Offset>
-    /// The first damaged object that may have had these offsets.
+    /// The first damaged backup object that may have had these offsets.
     package let damage: ObjectDamage
 
-    /// A message for the user that names the object, the partition and the offsets.
+    /// A message for the user that names the backup object, the partition and the offsets.
     package var sentence: String {
         "\(damage.error) \(offsets.label(in: partition)) cannot be restored."
     }
@@ -68,14 +72,15 @@ package struct LostRange: Sendable {
     }
 }
 
-/// The offsets that a restore has to read. The selection receives the objects of a chain in order, and finds the
+/// The offsets that a restore has to read. The selection receives the objects of a backup chain in order, and finds the
 /// offsets that are lost because objects are damaged (docs/design/backup.md).
 package struct RestoreSelection: Sendable {
     private struct Log {
         let partition: RestorePoint.Partition
         /// The first offset that is neither restored nor known to be lost.
         var next: Offset
-        /// The number of damaged objects that preceded the log's last readable chunk.
+        /// The number of damaged backup objects that preceded the log's last readable batches. Only the later damaged
+        /// objects can explain missing offsets in this log.
         var damageCount = 0
 
         var end: Offset { partition.cut.offsets.upperBound }
@@ -85,6 +90,8 @@ package struct RestoreSelection: Sendable {
     private var logs: [LogID: Log] = [:]
     private var damages: [ObjectDamage] = []
 
+    /// Selects the offsets that `partitions` have in the restore point.
+    ///
     /// - Parameter restored: The offset up to which each log has been restored already.
     package init(
         _ partitions: [RestorePoint.Partition], of point: RestorePoint,
@@ -104,15 +111,17 @@ package struct RestoreSelection: Sendable {
 
     package mutating func receive(_ damage: ObjectDamage) { damages.append(damage) }
 
-    /// Receives the readable chunks of the next object, and returns the lost offsets that precede these chunks.
+    /// Receives the readable chunks of the next backup object. Returns the offsets before these chunks that are lost
+    /// because of damaged objects.
     ///
-    /// - Parameter isLast: Whether the object completes the point. The result then includes the lost ends of the logs.
+    /// - Parameter isLast: Whether the object completes the restore point. The result then includes the offsets that
+    ///   are missing at the ends of the logs.
     package mutating func receive(
         _ chunks: [ObjectManifest.Chunk], of object: ObjectName, isLast: Bool
     ) throws(BackupError) -> [LostRange] {
         var lost: [LostRange] = []
-        // A corrupt chunk of this object can come after these chunks, so the object's own damage remains a possible
-        // cause of later losses.
+        // Do not count the damage of the current backup object as already passed. A corrupt chunk can follow the
+        // readable chunks in the same object, and can therefore explain offsets that are found missing later.
         let earlierCount = damages.count - (damages.last?.object == object ? 1 : 0)
         for chunk in chunks where needs(chunk) {
             guard let log = logs[chunk.log] else { continue }

@@ -2,8 +2,8 @@ internal import InternalRecords
 package import Model
 internal import TextFormats
 
-/// The predicted result of restoring one point: the topics that are restored, and the records that are not restored
-/// although an earlier point had them. `restore`, `backup list` and `backup verify` all print this verdict.
+/// The predicted result of restoring one restore point: the topics that are restored, and the records that are not
+/// restored although an earlier point had them. `restore`, `backup list` and `backup verify` all print this prediction.
 ///
 /// Records are a loss if their topic or the end of their log has disappeared, or if they were deleted before the
 /// topic's retention had expired. Records that regular retention or compaction has removed are not a loss.
@@ -41,27 +41,30 @@ package struct RestoreVerdict: Sendable {
         }
     }
 
-    /// The topics with offset counts that still include `gaps` and `lostRanges`.
+    /// The topics, with offset counts from which the skipped offsets (`gaps`) and the lost offsets (`lostRanges`) have
+    /// not been subtracted yet.
     private let wholeTopics: [Topic]
-    /// The gaps in ascending order.
+    /// The offset ranges that the backup has skipped because the source cluster could not serve them, in ascending
+    /// order.
     package let gaps: [Gap]
-    /// The events that have removed records, oldest first. A restore needs the operator's consent to each loss.
+    /// The events in which the source cluster lost records before the restore point, oldest first. The operator must
+    /// accept each loss with `--accept-loss` before a restore.
     package let losses: [BackupTimeline.Event]
     /// The events in which regular retention has removed most of a topic. These events do not stop a restore.
     package let shortenings: [BackupTimeline.Event]
-    /// The partitions that the backup could not read for this point, in ascending order.
+    /// The partitions that the backup could not read for this restore point, in ascending order.
     package let unreadPartitions: [(partition: TopicPartition, unread: UnreadPartition)]
-    /// The topics whose `retention.ms` has elapsed since the point, so that a restored cluster deletes all their
-    /// records.
+    /// The topics whose `retention.ms` has elapsed since the restore point, so that a restored cluster deletes all
+    /// their records.
     package let expiredTopics: [Identifier]
-    /// The offsets that are lost because of damaged objects, among the objects that the caller has read.
+    /// The offsets that are lost because of damaged backup objects, among the objects that the caller has read.
     package var lostRanges: [LostRange] = []
     private let selection: Set<Identifier>?
     /// Messages for the user that describe what the backup could not read or record. They do not stop a restore.
     package var warnings: [String]
 
-    /// The topics whose loss the operator must accept, in ascending order. An empty name stands for the losses that
-    /// the timeline does not list.
+    /// The topics whose loss the operator must accept, in ascending order. An empty name stands for older losses whose
+    /// details were dropped because of the size limit of the `BackupTimeline`.
     package var topicsWithLosses: [Identifier] {
         let unread = unreadPartitions.filter { !$0.unread.wasEmpty }.map(\.partition.topic)
         let selected = unread.filter { selection?.contains($0) ?? true }
@@ -69,6 +72,8 @@ package struct RestoreVerdict: Sendable {
         return Set([losses.map(\.topic), selected, damaged, expiredTopics].joined()).sorted()
     }
 
+    /// Predicts the result of restoring `point`.
+    ///
     /// - Parameters:
     ///   - selection: The topics to restore, or nil for all topics.
     ///   - now: The time at which the restored topics apply their retention, or nil if they get unlimited retention.
@@ -128,7 +133,7 @@ extension RestorePoint {
         }
     }
 
-    /// Throws if the backup had an outage between this point and `requestedTime`. This point can then lack many
+    /// Throws if the backup had an outage between this restore point and `requestedTime`. This point can then lack many
     /// records that the operator expects.
     package func checkIsRecent(at requestedTime: Timestamp) throws(BackupError) {
         let limit = max(

@@ -3,31 +3,32 @@ internal import ClientRuntime
 package import Model
 internal import TextFormats
 
-/// A restore point and the chain that holds it.
+/// A restore point and the backup chain that holds it.
 package struct LocatedPoint: Sendable {
     package let point: RestorePoint
     package let chain: ChainListing
 
-    /// The sequence numbers of the objects from which the point is restored.
+    /// The sequence numbers of the backup objects from which the restore point is restored.
     package var sequences: Range<Int64> { 0..<point.manifest.name.sequence + 1 }
 
-    /// Returns the total size in bytes of the objects with the given sequence numbers.
+    /// Returns the total size in bytes of the backup objects with the given sequence numbers.
     package func size(of sequences: Range<Int64>) -> Int64 {
         chain.sequences(in: sequences).reduce(0) { $0 + (chain.sizes[$1] ?? 0) }
     }
 }
 
-/// The result of reading a chain.
+/// The result of verifying all objects of a backup chain.
 package struct ChainReport: Sendable {
     package let coverage: OffsetCoverage
-    /// The manifest of the last readable object.
+    /// The manifest of the last readable backup object.
     package let head: ObjectManifest?
     package let damages: [ObjectDamage]
 }
 
 extension BackupLocation {
-    /// Rebuilds the state after an object, by applying all manifests from the preceding checkpoint on. The result also
-    /// has the error of the first damaged object, if the state could be rebuilt without that object.
+    /// Rebuilds the `BackupState` after a backup object. The method starts at the preceding object that stores the
+    /// whole state (a checkpoint), and applies the changes in each manifest. If an object is damaged but the state
+    /// could be rebuilt without that object, the result also describes the first such object.
     func state(
         after manifest: ObjectManifest, of chain: ChainListing,
         then: @escaping Completion<(state: BackupState, damage: ObjectDamage?)>
@@ -45,7 +46,8 @@ extension BackupLocation {
         }
     }
 
-    /// Reads all objects of a chain before the sequence number `end`, and checks their offsets and record batches.
+    /// Reads all objects of a backup chain before the sequence number `end`, and checks their offsets and record
+    /// batches.
     ///
     /// - Parameter onProgress: Receives the size in bytes of each object that has been checked.
     package func verify(
@@ -63,7 +65,7 @@ extension BackupLocation {
         }
     }
 
-    /// Lists the chains in ascending order. Fails if two chains belong to different clusters, because it is then
+    /// Lists the backup chains in ascending order. Fails if two chains belong to different clusters, because it is then
     /// ambiguous which cluster the operator wants to restore.
     package func listChainsOfOneCluster(then: @escaping Completion<[ChainListing]>) {
         listChains { result in
@@ -103,7 +105,7 @@ extension BackupLocation {
         }
     }
 
-    /// Searches `chains` for the restore point, starting with the newest chain.
+    /// Searches `chains` for the restore point, starting with the newest backup chain.
     ///
     /// - Parameters:
     ///   - laterPoint: The time of the first restore point in the newer chains, which have already been searched.
@@ -125,7 +127,7 @@ extension BackupLocation {
                     at: time, in: chains.dropLast(), laterPoint: first ?? laterPoint,
                     laterDamage: first == nil ? damage ?? laterDamage : nil, then: then)
             }
-            // The requested point may be in an object that cannot be read.
+            // The requested restore point may be in a backup object that cannot be read.
             if let error = damage ?? laterDamage, time.map({ $0 > newest }) ?? true {
                 return then(.failure(error.naming(nearestPoint: newest)))
             }
@@ -146,7 +148,8 @@ extension BackupLocation {
     /// `time` again. The backup cannot determine whether the clock was correct before or after the change, so the error
     /// names the restore point for each case.
     ///
-    /// - Parameter head: The last object to consider. Each call examines the newest correction up to this object.
+    /// - Parameter head: The last object to consider. Each call examines the most recent time that the clock was set
+    ///   back, up to this object.
     private func checkClock(
         at time: Timestamp, selects found: LocatedPoint, upTo head: ObjectManifest,
         then: @escaping Completion<LocatedPoint>
@@ -183,8 +186,8 @@ extension BackupLocation {
             .naming(nearestPoint: firstPoint)
     }
 
-    /// Finds the newest readable manifest whose sequence number is below `end`. `then` also receives `damage`, which is
-    /// either the reason why the chain's next object cannot be read, or the failure of a request.
+    /// Finds the newest readable manifest whose sequence number is below `end`. `then` also receives an error if the
+    /// following backup object cannot be read, or if a request to the object store has failed.
     package func newestIntactManifest(
         of chain: ChainListing, before end: Int64 = .max,
         then: @escaping (ObjectManifest?, _ damage: BackupError?) -> Void
@@ -192,8 +195,8 @@ extension BackupLocation {
         var intact: ObjectManifest?
         var damage: (sequence: Int64, error: BackupError)?
         var candidates = chain.sequences(in: 0..<end)
-        // Try the last objects first. If these objects are unreadable, continue with a binary search, because many
-        // objects may have a newer format.
+        // Try the last backup objects first. If these objects are unreadable, continue with a binary search, because
+        // many objects may have a newer format.
         func examine(failures: Int) {
             guard !candidates.isEmpty else {
                 let next = (intact?.name.sequence ?? -1) + 1
@@ -218,11 +221,12 @@ extension BackupLocation {
         examine(failures: 0)
     }
 
-    /// The number of unreadable objects at the end of a chain that are tried before the binary search starts.
+    /// The number of unreadable objects at the end of a backup chain that are tried before the binary search starts.
     private static let linearStepsMax = 16
 
-    /// Finds the time of the newest restore point that precedes the object `name` and all missing objects of its chain.
-    /// That point may be in an earlier chain. The time is `.none` if there is no such point.
+    /// Finds the time of the newest restore point that precedes both the object `name` and the first missing object of
+    /// its backup chain. That restore point may be in an earlier chain. The time is `.none` if there is no such restore
+    /// point.
     func nearestPoint(before name: ObjectName, then: @escaping Completion<Timestamp>) {
         func examine(_ chains: ArraySlice<ChainListing>) {
             guard let chain = chains.last else { return then(.success(.none)) }
@@ -241,8 +245,8 @@ extension BackupLocation {
         }
     }
 
-    /// Adds advice to the error for an unreadable object. The advice names the newest restore point before that object.
-    /// The error is returned unchanged if it has another cause, or if the store fails during the search.
+    /// Adds advice to the error for an unreadable backup object. The advice names the newest restore point before that
+    /// object. The error is returned unchanged if it has another cause, or if the store fails during the search.
     package func explain(
         _ error: BackupError, at name: ObjectName, then: @escaping (BackupError) -> Void
     ) {
@@ -250,15 +254,16 @@ extension BackupLocation {
         nearestPoint(before: name) { then($0.value.map(error.naming(nearestPoint:)) ?? error) }
     }
 
-    /// Returns the error with which a restore stops at offsets whose loss the operator has not accepted.
+    /// Passes to `then` the error that stops a restore at offsets that are lost because of a damaged backup object. The
+    /// message suggests `--accept-loss`, and names the nearest intact restore point.
     package func explain(_ lost: LostRange, then: @escaping (BackupError) -> Void) {
         let advice = "To restore everything else, pass --accept-loss '\(lost.partition.topic)'."
         let error = BackupError("\(lost.sentence) \(advice)", kind: .damagedObject)
         explain(error, at: lost.damage.object, then: then)
     }
 
-    /// Uses binary search to find the last readable object whose newest point is not after `time`. Fails if the next
-    /// object is damaged, because that object may have the requested point.
+    /// Uses binary search to find the last readable backup object whose newest restore point is not after `time`. Fails
+    /// if the next object is damaged, because that object may have the requested point.
     ///
     /// - Parameter key: The time by which the objects in `range` are ordered.
     private func search(
@@ -298,7 +303,7 @@ extension BackupLocation {
     }
 
     /// Loads the newest restore point whose state can be rebuilt, among the objects before the sequence number `end`.
-    /// The result is nil if the chain has no such point.
+    /// The result is nil if the backup chain has no such point.
     func newestLoadablePoint(
         of chain: ChainListing, before end: Int64, then: @escaping Completion<RestorePoint?>
     ) {
@@ -314,7 +319,7 @@ extension BackupLocation {
         }
     }
 
-    /// Loads the restore point of the object with this sequence number.
+    /// Loads the restore point of the backup object with this sequence number.
     package func loadPoint(
         _ sequence: Int64, of chain: ChainListing, then: @escaping Completion<LocatedPoint>
     ) {

@@ -4,7 +4,8 @@ internal import Ports
 internal import TextFormats
 
 extension RestoreVerdict {
-    /// Creates the verdict on a point, and adds a warning if the point's chain has no end pointer.
+    /// Predicts the result of restoring `source`. Adds a warning if the backup chain has no end pointer, which is the
+    /// object that reveals whether the newest restore points have been removed.
     package init(
         _ source: LocatedPoint, topics selection: Set<Identifier>? = nil, now: Timestamp? = nil
     ) {
@@ -18,12 +19,13 @@ extension RestoreVerdict {
 }
 
 extension BackupLocation {
-    /// Returns the verdict on a restore of the whole point. All commands except the restore of single topics use this
-    /// method, so they give the same verdict (docs/design/backup.md).
+    /// Predicts the result of restoring all topics of a restore point, including the records that would be lost. All
+    /// commands except the restore of single topics use this method, so they report the same result
+    /// (docs/design/backup.md).
     ///
     /// - Parameters:
-    ///   - readsRecords: Whether to read all records of the point. Otherwise the verdict omits corrupt objects, and the
-    ///     method reads manifests only if objects are missing.
+    ///   - readsRecords: Whether to read all records of the point. Otherwise the result does not report corrupt
+    ///     objects, and the method reads manifests only if objects are missing.
     ///   - starts: The first offset that the restore reads from the backup, if earlier records stay in tiered storage.
     ///   - onProgress: Receives the size in bytes of each object that has been read.
     package func verdict(

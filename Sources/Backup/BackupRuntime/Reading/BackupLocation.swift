@@ -3,24 +3,26 @@ internal import Bytes
 internal import Model
 package import Ports
 
-/// The objects of one chain, according to a listing of the store.
+/// The objects of one backup chain, according to a listing of the store.
 package struct ChainListing: Sendable {
     package let number: Int64
-    /// The sequence numbers of the objects that exist, in ascending order. If an end pointer names a later object, the
-    /// list also has that object, so that every reader tries to load the object and reports it as missing.
+    /// The sequence numbers of the backup chain's objects, in ascending order. If the chain's end pointer
+    /// (`backup-end-*`) names a later object that is missing, the list also includes that object. Every reader then
+    /// tries to load the object, and reports it as missing.
     package fileprivate(set) var sequences: [Int64] = []
-    /// The size in bytes of each object that exists, by sequence number.
+    /// The size in bytes of each backup object that exists, by sequence number.
     package fileprivate(set) var sizes: [Int64: Int64] = [:]
-    /// The first object that is missing although later objects exist.
+    /// The first backup object that is missing although later objects exist.
     package fileprivate(set) var missingObject: ObjectName?
-    /// The objects that the chain's end pointers name, in ascending order.
+    /// The objects that the backup chain's end pointers name, in ascending order. An end pointer (`backup-end-*`) names
+    /// the object that had the newest restore point when the pointer was written.
     fileprivate(set) var endPointers: [ObjectName] = []
 
     package var lastSequence: Int64 { sequences.last ?? -1 }
 
     package var totalSize: Int64 { sizes.values.reduce(0, +) }
 
-    /// Returns the sequence numbers in `range` whose objects exist.
+    /// Returns the elements of `sequences` that lie in `range`.
     func sequences(in range: Range<Int64>) -> ArraySlice<Int64> {
         let start = sequences.firstIndexAfter { $0 >= range.lowerBound }
         return sequences[start..<sequences.firstIndexAfter { $0 >= range.upperBound }]
@@ -38,7 +40,7 @@ package struct ChainListing: Sendable {
     }
 }
 
-/// A manifest together with the requested chunks of its object.
+/// A manifest together with the requested chunks of its backup object.
 package struct LoadedObject: Sendable {
     package let manifest: ObjectManifest
     package fileprivate(set) var chunks: [LogChunk] = []
@@ -58,7 +60,7 @@ package struct BackupLocation: Sendable {
 
     /// The maximum number of attempts of a request. The delays between the attempts add up to about 25 seconds.
     private static let attemptsMax = 10
-    /// The size of the first read of an object, which covers most manifests and all small objects.
+    /// The size of the first read of a backup object, which covers most manifests and all small objects.
     private static let firstReadBytes: Int64 = 128 << 10
     /// The size limit of a read of several chunks. The allocator maps new memory for each buffer of 4 MiB or more,
     /// which costs a page fault for each page.
@@ -117,11 +119,12 @@ package struct BackupLocation: Sendable {
         return BackupError("A request to \(url) failed: \(cause) \(remedy)")
     }
 
-    /// Lists the chains in ascending order. The result includes a chain of which only an end pointer remains.
+    /// Lists the backup chains in ascending order. The result includes a chain whose objects have all been removed, if
+    /// the chain's end pointer (`backup-end-*`) remains.
     package func listChains(then: @escaping Completion<[ChainListing]>) {
         var chains: [Int64: ChainListing] = [:]
-        // A running backup writes each end pointer after the object that the pointer names. Listing the end pointers
-        // first therefore guarantees that the second listing has these objects.
+        // List the end pointers (`backup-end-*`) first. A running backup writes each end pointer after the object that
+        // the pointer names, so the second listing is then certain to include that object.
         list(prefix: ObjectName.endPointerPrefix) { object in
             guard let name = ObjectName(endPointerKey: object.key) else { return }
             chains[name.chain, default: ChainListing(number: name.chain)].endPointers.append(name)
@@ -143,7 +146,7 @@ package struct BackupLocation: Sendable {
         }
     }
 
-    /// Passes each object whose key starts with `prefix` to `body`, in the order of the keys.
+    /// Passes each backup object whose key starts with `prefix` to `body`, in the order of the keys.
     private func list(
         prefix: String, after key: String? = nil, _ body: @escaping (ObjectSummary) -> Void,
         then: @escaping Completion<Void>
@@ -159,7 +162,7 @@ package struct BackupLocation: Sendable {
         }
     }
 
-    /// Reads a range of an object. The result is shorter than the range if the object ends earlier.
+    /// Reads a range of a backup object. The result is shorter than the range if the object ends earlier.
     func read(_ name: ObjectName, _ range: Range<Int64>, then: @escaping Completion<SharedBytes>) {
         retrying({ store.read(name.description, range: range, completion: $0) }) {
             (result: Result<SharedBytes, ObjectStorageError>) in
@@ -167,7 +170,7 @@ package struct BackupLocation: Sendable {
         }
     }
 
-    /// Reads an object's manifest and the chunks that `filter` selects, and checks their checksums. A corrupt
+    /// Reads a backup object's manifest and the chunks that `filter` selects, and checks their checksums. A corrupt
     /// manifest is a failure, whereas a corrupt chunk is reported in the result.
     package func load(
         _ name: ObjectName, chunks filter: @escaping ChunkFilter = { _ in false },

@@ -1,7 +1,7 @@
 package import BackupCore
 internal import Model
 
-/// An object that a scan has read.
+/// A backup object that an `ObjectScan` has read.
 package struct ScannedObject: Sendable {
     package enum Part: Sendable {
         case records(LogChunk)
@@ -16,31 +16,32 @@ package struct ScannedObject: Sendable {
     }
 
     package let manifest: ObjectManifest
-    /// The requested chunks, and the offsets that are lost because of damaged objects. The parts of a log are in offset
-    /// order.
+    /// The requested chunks, and the offsets that are lost because of damaged backup objects. The parts of a log are in
+    /// offset order.
     package let parts: [Part]
-    /// The size of the object in bytes.
+    /// The size of the backup object in bytes.
     package let size: Int64
 }
 
-/// A reader of consecutive objects of a chain. The scan reads ahead, and returns the readable objects in order.
+/// A reader of consecutive objects of a backup chain. The scan reads ahead, and returns the readable objects in order.
 ///
 /// Every scan checks that each object continues the offsets of the previous object, so a restore rejects the same holes
 /// as `backup verify`. For that check, the scan also reads the manifests from the preceding checkpoint on. The scan
 /// continues after a damaged object, and fails only if a restore needs offsets of that object (docs/design/backup.md).
 package final class ObjectScan {
-    /// The limits on the number and total size of the objects that are read ahead. A single object may exceed the size
-    /// limit.
+    /// The limits on the number and total size of the backup objects that are read ahead. A single object may exceed
+    /// the size limit.
     private static let readAheadCountMax = 16
     private static let readAheadBytesMax: Int64 = 96 << 20
 
     /// Whether the scan also checks the record batches of the chunks that it reads.
     var checksBatches = false
-    /// The ID that all objects must have. Without a selection, the default is the ID of the first readable object.
+    /// The chain ID that all backup objects must have. The default is the chain ID of the restore point, or the chain
+    /// ID of the first readable object if the scan does not serve a restore.
     var chainID: UUID?
-    /// Returns whether the scan continues although these offsets of its selection are lost.
+    /// A predicate that returns true if the scan may continue although the restore has lost these offsets.
     package var acceptsLoss: (LostRange) -> Bool = { _ in false }
-    /// The result of checking the objects up to the last returned object.
+    /// The result of checking the backup objects up to the last returned object.
     private(set) var coverage = OffsetCoverage()
     private(set) var damages: [ObjectDamage] = []
     private let range: Range<Int64>
@@ -51,12 +52,14 @@ package final class ObjectScan {
     private var remaining: ArraySlice<Int64>
     private var unrequested: ArraySlice<Int64>
     private var expectedSequence: Int64
-    /// The objects with unreadable manifests that follow the last readable object.
+    /// The backup objects with unreadable manifests that follow the last readable object.
     private var unreadable: [ObjectDamage] = []
     private var readAheadBytes: Int64 = 0
     private var loaded: [Int64: Result<LoadedObject, BackupError>] = [:]
     private var waiter: BackupLocation.Completion<ScannedObject?>?
 
+    /// Creates a scan of consecutive objects of a backup chain.
+    ///
     /// - Parameters:
     ///   - sequences: The sequence numbers of the objects to read. The last of these objects must exist.
     ///   - selection: The offsets that a restore needs. The last object must complete the restore point.
@@ -73,8 +76,8 @@ package final class ObjectScan {
         unrequested = remaining
     }
 
-    /// Returns the next readable object, or nil after the last object. The error for a damaged object names the newest
-    /// restore point before that object.
+    /// Returns the next readable backup object, or nil after the last object. The error for a damaged object names the
+    /// newest restore point before that object.
     package func next(then: @escaping BackupLocation.Completion<ScannedObject?>) {
         guard remaining.isEmpty else {
             waiter = then
@@ -87,7 +90,7 @@ package final class ObjectScan {
         location.explain(last.error, at: last.object) { then(.failure($0)) }
     }
 
-    /// Passes each remaining object to `body`, and stops at the first error.
+    /// Passes each remaining backup object to `body`, and stops at the first error.
     func forEach(
         _ body: @escaping (ScannedObject) throws(BackupError) -> Void,
         then: @escaping BackupLocation.Completion<Void>
@@ -146,8 +149,8 @@ package final class ObjectScan {
 
     // MARK: Damage
 
-    /// Records the objects that are missing from the listing as damaged. The last missing object gets a separate entry,
-    /// because the next object has a copy of its manifest.
+    /// Records the backup objects before `sequence` that are missing from the listing as damaged. The last missing
+    /// object gets a separate entry, because its manifest can be recovered from the copy in the following object.
     private func noteMissingObjects(before sequence: Int64) {
         defer { expectedSequence = sequence + 1 }
         guard expectedSequence < sequence else { return }
@@ -160,7 +163,7 @@ package final class ObjectScan {
         unreadable.append(ObjectDamage(last, .missing(last)))
     }
 
-    /// Returns a loaded object. If the object is damaged, records the damage and returns nil.
+    /// Returns a loaded backup object. If the object is damaged, records the damage and returns nil.
     private func readable(_ result: Result<LoadedObject, BackupError>, at sequence: Int64)
         throws(BackupError) -> LoadedObject?
     {

@@ -23,7 +23,8 @@ package final class NodeRestore {
     /// The number of bytes that are read between two updates of the progress file. A resumed restore repeats at most
     /// this much work.
     package var checkpointBytes: Int64 = 1 << 30
-    /// Returns whether the restore continues although these offsets are lost because of damaged objects.
+    /// A predicate that returns true if the restore may continue although these offsets are lost because of damaged
+    /// backup objects.
     package var acceptsLoss: (LostRange) -> Bool = { _ in false }
     /// The partitions that this node stores.
     package let partitions: [RestorePlan.Partition]
@@ -36,12 +37,13 @@ package final class NodeRestore {
     private var replicas: [LogID: Replica] = [:]
     private var locks: [any DirectoryLock] = []
     private var bytesSinceCheckpoint: Int64 = 0
-    /// The sequence number of the first object that is damaged or has batches beyond the restore point. A subsequent
-    /// restore starts at this object.
+    /// The sequence number of the first backup object that is damaged or has batches beyond the restore point. A
+    /// subsequent restore starts at this object.
     private var firstUnfinishedObject: Int64?
-    /// The first lost offset of each log. A subsequent restore starts there, because the object may have been repaired.
+    /// The first lost offset of each log. A subsequent restore starts there, because the backup object may have been
+    /// repaired.
     private var firstLostOffsets: [LogID: Offset] = [:]
-    /// The time of the newest restore point in the objects that have been written to the logs.
+    /// The time of the newest restore point in the backup objects that have been written to the logs.
     private var writtenPointTime = Timestamp.none
 
     /// Checks the directories and reads the progress of an earlier restore. Changes nothing.
@@ -76,8 +78,8 @@ package final class NodeRestore {
             if let log = stored.logs[name], log.id == partition.source?.id {
                 progress.logs[name] = log
             } else if let id = partition.source?.id, id < stored.nextLogID {
-                // The log was part of the earlier restore point, but was not stored on this node. Any object may have
-                // batches of this log, so start at the first object.
+                // The log existed at the restore point of the earlier restore, but that restore did not store the log
+                // on this node. Any backup object may have batches of this log, so start at the first object.
                 progress.nextSequence = 0
             }
         }
@@ -86,7 +88,7 @@ package final class NodeRestore {
     private var fileSystem: any FileSystem { directories.fileSystem }
     private var now: Timestamp { location.loop.wallTime }
 
-    /// The sequence numbers of the objects that the restore has to read.
+    /// The sequence numbers of the backup objects that the restore has to read.
     package var sequences: Range<Int64> {
         let end = source.sequences.upperBound
         return (partitions.isEmpty ? end : progress.nextSequence)..<end
@@ -106,7 +108,7 @@ package final class NodeRestore {
     /// Restores the logs.
     ///
     /// - Parameters:
-    ///   - onProgress: Receives the size in bytes of each object that has been processed.
+    ///   - onProgress: Receives the size in bytes of each backup object that has been processed.
     ///   - format: Formats the directories while they are still locked.
     package func run(
         onProgress: @escaping (Int64) -> Void, format: @escaping () throws(BackupError) -> Void,
@@ -178,7 +180,8 @@ package final class NodeRestore {
             let end = progress.logs[partition.name.description]?.end ?? .zero
             let replica = try open(partition, durableEnd: end, segmentSizes[partition.name.topic])
             replicas[source.id] = replica
-            // Truncation removes the markers that a restore to an earlier point appended, and any unsynced batches.
+            // Truncation removes the markers that a restore to an earlier restore point appended, and any unsynced
+            // batches.
             try replica.log.truncate(to: end, now: now)
             let start = source.cut.offsets.lowerBound
             if let state = localStarts[source.id], replica.log.logEndOffset < state.offset {
@@ -270,8 +273,8 @@ package final class NodeRestore {
         bytesSinceCheckpoint = 0
     }
 
-    /// Appends the generated batches, closes the logs, and writes the checkpoint files that a clean shutdown would
-    /// write.
+    /// Appends the final transaction markers and the group offsets, and closes the logs. Then writes the checkpoint
+    /// files that a clean shutdown would write.
     private func closeLogs() throws {
         try checkpoint(nextSequence: source.sequences.upperBound)
         var starts: [String: [TopicPartition: Offset]] = [:]

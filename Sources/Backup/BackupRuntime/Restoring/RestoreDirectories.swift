@@ -48,8 +48,8 @@ package struct RestoreDirectories: Sendable {
                     "\(directory) is not empty, and a restore never replaces a node's data. Move the "
                         + "directory away, or change log.dirs. \(next)")
             }
-            // The metadata directory has no progress file, so this directory comes from another node's restore. That
-            // node may already have used the directory.
+            // This directory has a restore progress file, but the metadata directory has none. The directory therefore
+            // comes from the restore of another node, which may already have used the directory.
             if !names.isEmpty,
                 !fileSystem.exists(PathName.join(metadataDirectory, RestoreProgress.fileName))
             {

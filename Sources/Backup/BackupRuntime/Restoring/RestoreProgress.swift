@@ -22,9 +22,9 @@ struct RestoreProgress {
     /// A checksum of all inputs that determine which logs the node stores, and in which directories. If the checksum
     /// differs from the stored checksum, the restore starts from the beginning.
     let layout: String
-    /// The sequence number of the object that holds the restore point.
+    /// The sequence number of the backup object that holds the restore point.
     var pointSequence: Int64
-    /// The sequence number of the first object that may have batches that are not restored yet.
+    /// The sequence number of the first backup object that may have batches that are not restored yet.
     var nextSequence: Int64 = 0
     /// The backup's next log ID at the restore point. Logs with this ID or a higher ID were first copied after the
     /// restore point.
@@ -32,7 +32,7 @@ struct RestoreProgress {
     /// The restore progress of each partition's log, keyed by the name of the log's directory.
     var logs: [String: Log] = [:]
 
-    /// Returns nil if there is no progress file.
+    /// Reads the progress file in `directory`. Returns nil if there is no progress file.
     static func read(in directory: String, on fileSystem: any FileSystem) throws(LogError) -> Self?
     {
         let file = AtomicFile(fileSystem: fileSystem, path: PathName.join(directory, fileName))

@@ -3,7 +3,7 @@ package import Model
 
 /// The settings of a running backup.
 package struct BackupConfiguration: Sendable {
-    /// The time from the start of one round to the start of the next round.
+    /// The time between two restore points, measured from the start of the work on each restore point.
     package var interval = Duration.seconds(5)
     /// The minimum time for which restore points are kept, or nil to keep all points.
     package var retention: Duration?
@@ -12,8 +12,8 @@ package struct BackupConfiguration: Sendable {
     /// The timeout of a one-time backup, or nil for a continuous backup. A one-time backup stops after one restore
     /// point, and fails if it makes no progress for this long.
     package var onceTimeout: Duration?
-    /// The size in bytes at which an object is uploaded even though the round has not ended. Up to two objects can be
-    /// in memory at the same time.
+    /// The size in bytes at which a backup object is uploaded without waiting for the next restore point. Up to two
+    /// objects can be in memory at the same time.
     package var objectBytes = 32 << 20
     /// The maximum age of the configs, ACLs and quotas in a restore point.
     package var settingsMaxAge = Duration.seconds(30)
@@ -26,23 +26,24 @@ package struct BackupConfiguration: Sendable {
 
 /// An event of a running backup, for its log and its metrics.
 package enum BackupEvent: Sendable {
-    /// An object of this size in bytes is durable.
+    /// A backup object of this size in bytes is durable.
     case stored(ObjectName, size: Int)
     /// A restore point is durable. `omissions` describes what is missing from the restore point.
     case restorePoint(Timestamp, partitionCount: Int, omissions: [String])
-    /// A restore point is durable, but the partitions in `unread` could not be read completely for that point.
+    /// A restore point is durable, but the backup could not read the partitions in `unread`, or has skipped unreadable
+    /// offsets in these partitions.
     case partialPoint(Timestamp, partitionCount: Int, omissions: [String], unread: [TopicPartition])
     /// The backup cannot read some of the cluster's data, or the store lacks a guarantee that the backup relies on.
     case omissions([String])
-    /// All objects of this restore point have been read back from the store.
+    /// All backup objects of this restore point have been read back from the store.
     case verified(Timestamp, chain: Int64)
-    /// An object is missing or corrupt, so the backup replaces the object's chain with a new chain. `intactPoint` is
-    /// the time of the newest restore point before the object, or `.none`.
+    /// An object is missing or corrupt, so the backup replaces the object's backup chain with a new chain.
+    /// `intactPoint` is the time of the newest restore point before the object, or `.none`.
     case damaged(BackupError, chain: Int64, intactPoint: Timestamp)
     case notice(BackupSession.Notice)
     /// A step has failed and will be repeated.
     case retrying(BackupError)
     case chainStarted(Int64)
-    /// A chain has been deleted, because a newer chain covers the whole retention period.
+    /// A backup chain has been deleted, because a newer chain covers the whole retention period.
     case chainDeleted(Int64)
 }

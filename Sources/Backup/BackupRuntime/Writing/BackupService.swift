@@ -3,15 +3,15 @@ package import ClientRuntime
 internal import Model
 internal import Ports
 
-/// A running backup. The service continues the newest chain in a location, and applies the retention period
+/// A running backup. The service continues the newest backup chain in a location, and applies the retention period
 /// (docs/design/backup.md).
 ///
 /// When the first restore point of the current chain is as old as the retention period, the older chains are deleted
 /// and a new chain starts. The current chain continues until the new chain has its first restore point, so there is no
 /// period without restore points. A new chain also starts if an object of the current chain is damaged.
 package final class BackupService {
-    /// The longest delay before a new chain replaces a damaged chain. The delay limits the load on the cluster if
-    /// the store damages every chain.
+    /// The longest delay before a new backup chain replaces a damaged chain. The delay limits the load on the cluster
+    /// if the store damages every chain.
     private static let healingPauseMax = Duration.hours(1)
 
     private let context: ChainWriter.Context
@@ -19,14 +19,15 @@ package final class BackupService {
         didSet { context.writerCount = writers.count }
     }
     private var auditors: [Int64: ChainAuditor] = [:]
-    /// The highest chain number that exists or has been started.
+    /// The highest backup chain number that exists or has been started.
     private var newestChain: Int64 = 0
     private var healingCount = 0
     private var nextHealingTime = Instant.zero
     private var onEnd: BackupLocation.Completion<Void>?
     private var isDeleting = false
 
-    /// All methods must be called on the loop of `runtime`, which must also be the loop of `location`.
+    /// Creates the service. All methods must be called on the event loop of `runtime`, which must also be the event
+    /// loop of `location`.
     package init(
         _ configuration: BackupConfiguration, topics: TopicSelection, client: ClientConfiguration,
         runtime: ClientRuntime, location: BackupLocation, onEvent: @escaping (BackupEvent) -> Void
@@ -81,15 +82,15 @@ package final class BackupService {
 
     // MARK: Resuming
 
-    /// The result of examining the existing chains, from the newest chain backward.
+    /// The result of examining the existing backup chains, from the newest chain backward.
     private struct Resumption {
         var sessions: [BackupSession] = []
         var clusterID: String?
         var damage: ObjectDamage?
     }
 
-    /// Continues the last chain in `chains`. If that chain has no restore point yet, this method also continues the
-    /// preceding chain. A damaged chain and the chains before it are not continued.
+    /// Continues the last backup chain in `chains`. If that chain has no restore point yet, this method also continues
+    /// the preceding chain. A damaged chain and the chains before it are not continued.
     private func resume(_ chains: ArraySlice<ChainListing>, _ earlier: Resumption) {
         guard let chain = chains.last, context.newestPoint == nil else { return start(earlier) }
         var found = earlier
@@ -119,8 +120,9 @@ package final class BackupService {
         }
     }
 
-    /// Continues to examine `chains` after the last state of `chain` could not be loaded. The new chain inherits the
-    /// timeline of the newest loadable point of `chain`, so that the damage does not hide recorded losses.
+    /// Continues to examine the older backup chains after the latest state of `chain` could not be loaded. The method
+    /// first loads the newest intact restore point of `chain`. The new chain inherits that restore point's
+    /// `BackupTimeline`, so that the damage does not hide the recorded data losses.
     private func resume(
         _ chains: ArraySlice<ChainListing>, _ found: Resumption,
         afterLastPointOf chain: ChainListing
@@ -168,7 +170,7 @@ package final class BackupService {
 
     // MARK: Chains
 
-    /// Starts the chain that follows `chain`, unless that chain has been started already.
+    /// Starts the backup chain that follows `chain`, unless that chain has been started already.
     private func startChain(after chain: Int64, clusterID: String) {
         guard chain == newestChain else { return }
         guard chain < ObjectName.chainMax else {
@@ -219,8 +221,8 @@ package final class BackupService {
         case .failed(let error):
             context.onEvent(.retrying(BackupError("The backup cannot be verified. \(error)")))
         case .damaged(let name, let error):
-            // A damaged chain with restore points continues until the new chain has a point, because its new points can
-            // still restore everything that does not depend on the damaged object.
+            // Keep writing a damaged backup chain that has restore points until the new chain has its first restore
+            // point. The damaged chain can still restore all records that are not in the damaged object.
             if !writer.hasPoint { stopChain(name.chain) }
             report(error, at: name) { [self] in
                 let time = max(nextHealingTime, location.loop.now)
@@ -268,9 +270,11 @@ package final class BackupService {
         }
     }
 
-    /// Returns the chains that precede the chain of `point`. Fails unless all objects up to `point` are intact, because
-    /// the older chains may otherwise have the last points that can be restored. For the same reason, the result omits
-    /// the chains that have the last copy of records that the cluster cannot serve.
+    /// Returns the older backup chains that can be deleted. The result omits each chain that has the only copy of
+    /// records which the cluster cannot serve.
+    ///
+    /// Fails unless all objects up to `point` are intact, because the older chains may otherwise have the last restore
+    /// points that are usable.
     private func findExpiredChains(
         before point: ObjectName, then: @escaping BackupLocation.Completion<[ChainListing]>
     ) {
@@ -289,8 +293,8 @@ package final class BackupService {
         }
     }
 
-    /// Deletes chains. If a deletion fails, for example because of an object lock, the deletion is retried when the
-    /// next chain starts.
+    /// Deletes backup chains. If a deletion fails, for example because of an object lock, the deletion is retried when
+    /// the next chain starts.
     private func delete(_ chains: ArraySlice<ChainListing>, then: @escaping () -> Void) {
         guard let chain = chains.first, onEnd != nil else { return then() }
         location.delete(chain) { [self] result in

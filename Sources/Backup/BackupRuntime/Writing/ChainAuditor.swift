@@ -3,19 +3,20 @@ internal import Bytes
 internal import Model
 internal import Ports
 
-/// The continuous check of the chain that a backup writes (docs/design/backup.md). Each step of the auditor reads the
-/// new objects back, reads a few older objects again, and compares one page of the store's listing with the chain.
+/// The background verification of the backup chain that is being written (docs/design/backup.md). In each step, the
+/// auditor reads the new objects back from the object store, and reads a few older objects again. It also checks one
+/// page of the store's listing for missing or changed objects.
 final class ChainAuditor {
     enum Finding {
-        /// The objects up to this manifest are intact.
+        /// All backup objects up to and including the object with this manifest are intact.
         case verified(ObjectManifest)
-        /// An object is missing or corrupt. The auditor has stopped.
+        /// A backup object is missing or corrupt. The auditor has stopped.
         case damaged(ObjectName, BackupError)
         /// A request has failed. The next step repeats the request.
         case failed(BackupError)
     }
 
-    /// A position in the chain, with the result of checking the objects before that position.
+    /// A position in the backup chain, with the result of checking the objects before that position.
     private final class Cursor {
         var next: Int64
         var coverage = OffsetCoverage()
@@ -24,7 +25,7 @@ final class ChainAuditor {
         init(at sequence: Int64) { next = sequence }
     }
 
-    /// The limits on the older objects that one step reads again. A single object may exceed the size limit. The
+    /// The limits on the older backup objects that one step reads again. A single object may exceed the size limit. The
     /// following steps then read no older object until the average size per step is within the limit.
     private static let scrubObjectsMax = 8
     private static let scrubBytesMax = 4 << 20
@@ -33,7 +34,7 @@ final class ChainAuditor {
     private let chain: Int64
     private let chainID: UUID
     private let interval: Duration
-    /// The sequence number up to which an earlier process has verified the chain.
+    /// The sequence number up to which an earlier run of the backup process has verified the backup chain's objects.
     private let verifiedEarlier: Int64
     private let lastStored: () -> Int64
     private var onFinding: ((Finding) -> Void)?
@@ -41,9 +42,12 @@ final class ChainAuditor {
     private var oldObjects = Cursor(at: 0)
     private var scrubCredit = 0
     private var nextListed: Int64 = 0
-    /// The size and the modification time of each object in the last listing. An object that changes is read again.
+    /// The size and the modification time of each backup object in the last listing. An object that changes is read
+    /// again.
     private var listed: [(size: Int64, time: Timestamp)] = []
 
+    /// Creates the auditor of the backup chain that `session` writes.
+    ///
     /// - Parameter lastStored: Returns the sequence number of the chain's newest durable object.
     init(
         _ session: BackupSession, in location: BackupLocation, interval: Duration,
@@ -80,7 +84,8 @@ final class ChainAuditor {
         ObjectName(chain: chain, sequence: sequence)
     }
 
-    /// Reads and checks an object, and passes the size of its chunks to `then`. A failure ends the step instead.
+    /// Reads and verifies one backup object, and passes the size of its record batches to `then`. After a failure, the
+    /// method reports the failure and does not call `then`.
     private func check(
         _ sequence: Int64, advancing cursor: Cursor?, readsChunks: Bool = true,
         then: @escaping (Int) -> Void
@@ -130,7 +135,8 @@ final class ChainAuditor {
         }
     }
 
-    /// Lists the next page of the chain, and reads the first object that is absent from the page or has changed.
+    /// Requests the next page of the object store's listing of the backup chain. Verifies the first object that is
+    /// absent from the page, or whose size or modification time has changed.
     private func compareListing(before end: Int64, then: @escaping () -> Void) {
         guard end > 0 else { return then() }
         let prefix = String(name(0).description.prefix { $0 != "/" }) + "/"
@@ -151,8 +157,9 @@ final class ChainAuditor {
         }
     }
 
-    /// Compares one page of the listing with the chain's objects from `nextListed` on, and advances `nextListed`. Stops
-    /// after the first object that is absent or has changed, and returns the sequence number of that object.
+    /// Compares one page of the listing with the backup chain's objects from `nextListed` on, and advances
+    /// `nextListed`. Stops after the first object that is absent or has changed, and returns the sequence number of
+    /// that object.
     private func firstSuspect(in page: ObjectListing, before end: Int64) -> Int64? {
         let objects = Dictionary(page.objects.map { ($0.key, $0) }) { $1 }
         let lastKey = page.isTruncated ? page.objects.last?.key : nil

@@ -4,7 +4,7 @@ internal import Model
 internal import Ports
 
 extension ChainWriter {
-    /// The state that the writers of one backup share.
+    /// The state that all `ChainWriter` instances of one running backup share.
     final class Context {
         let configuration: BackupConfiguration
         let source: SourceCluster
@@ -15,16 +15,16 @@ extension ChainWriter {
         var nextFetchTime = Instant.zero
         /// The last time at which the backup fetched records from the cluster or wrote an object to the store.
         var progressTime: Instant
-        /// The newest stored point. A new chain continues the timeline of this point.
+        /// The newest stored restore point. A new backup chain continues the `BackupTimeline` of this restore point.
         var newestPoint: WrittenPoint?
-        /// The numbers of the chains that the location has.
+        /// The numbers of the backup chains that the location has.
         var chains: Set<Int64> = []
         /// The number of running writers.
         var writerCount = 0
         /// Messages for the user about guarantees that the store lacks, or nil until the store has been checked.
         private(set) var storeWarnings: [String]?
         private var reportedOmissions: [String] = []
-        /// True if the last attempt to delete older end pointers has failed.
+        /// True if the last attempt to delete outdated end pointers (the `backup-end-*` objects) has failed.
         private var hasUndeletedEndPointers = false
 
         init(
@@ -41,7 +41,7 @@ extension ChainWriter {
             progressTime = location.loop.now
         }
 
-        /// Checks the store's guarantees, unless this process has done that already.
+        /// Checks that the object store supports conditional writes, unless this process has already checked that.
         func checkStore(then: @escaping BackupLocation.Completion<Void>) {
             guard storeWarnings == nil else { return then(.success(())) }
             location.checkConditionalWrites { [self] result in
@@ -49,8 +49,8 @@ extension ChainWriter {
             }
         }
 
-        /// Creates an object. If the object has a restore point, this method then advances the chain's end pointer, so
-        /// an end pointer covers every point that the backup reports.
+        /// Uploads a backup object. If the object completes a restore point, this method then writes an end pointer
+        /// (`backup-end-*`) that names the object. The removal of any reported restore point can therefore be detected.
         ///
         /// - Parameter shouldRetry: Receives the failure after each series of attempts, and returns whether to start
         ///   another series.
@@ -67,8 +67,8 @@ extension ChainWriter {
             }
         }
 
-        /// Reports the first of a series of failures to delete older end pointers. A write-once bucket rejects every
-        /// such deletion.
+        /// Reports a failure to delete outdated end pointers (the `backup-end-*` objects), unless the previous deletion
+        /// has failed too. A write-once bucket rejects every such deletion.
         private func report(deletionFailure: BackupError?) {
             if let deletionFailure, !hasUndeletedEndPointers {
                 let error = BackupError(

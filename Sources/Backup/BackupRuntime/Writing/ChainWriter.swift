@@ -4,40 +4,43 @@ internal import ClientRuntime
 internal import Model
 internal import Ports
 
-/// The driver of a `BackupSession`. The writer runs rounds until it is stopped. It uploads one object at a time, and
-/// fetches the batches of the next object during the upload.
+/// The driver of a `BackupSession`, which sends the requests and uploads the objects of one backup chain. The writer
+/// takes restore points until it is stopped. It uploads one object at a time, and fetches the batches of the next
+/// object during the upload.
 final class ChainWriter {
-    /// The total size of the responses to one set of concurrent Fetch requests.
+    /// The limit on the total size of the responses to one set of concurrent Fetch requests.
     private static let fetchBytesMax = 8 << 20
     /// The maximum number of partitions in one set of Fetch requests. The limit keeps the cost of a request independent
     /// of the number of partitions that are waiting to be fetched.
     private static let fetchPartitionsMax = 500
-    /// The number of consecutive sets of Fetch requests without progress, after which a copy pass gives up.
+    /// The number of consecutive sets of Fetch requests without progress, after which the writer stops fetching and
+    /// reports a failure.
     private static let emptyFetchesMax = 5
-    /// If a copy pass takes at least this long, another copy pass runs before the attempt to find a restore point, so
-    /// that the group offsets and the topic list are recent. A round has at most `passesMax` copy passes.
+    /// If one pass over all logs takes at least this long, the writer makes another pass before it takes the restore
+    /// point. The group offsets and the topic list of the restore point are then recent. At most `passesMax` passes
+    /// precede one restore point.
     private static let shortPass = Duration.seconds(1)
     private static let passesMax = 3
-    /// The pause before the high watermarks are read again. The pause gives the transactions that prevent a cut time to
-    /// end.
+    /// The pause before the high watermarks are read again. The pause lets the open transactions that prevent a restore
+    /// point end.
     private static let undecidedPause = Duration.milliseconds(10)
 
     private let context: Context
     private var session: BackupSession
-    /// Receives the manifest of each object that has a restore point, or the error that has stopped this writer.
+    /// Receives the manifest of each backup object that has a restore point, or the error that has stopped this writer.
     private let onResult: BackupLocation.Completion<ObjectManifest>
     private var topology = ClusterTopology(clusterID: "", brokers: [], partitions: [:])
     private var settingsTime: Instant?
     private var fetchedOffsets: [GroupPartition: GroupOffset] = [:]
     private var roundStart = Instant.zero
     private var failureCount = 0
-    /// The size of the Fetch responses that the next object's batches keep in memory. The size includes the batches in
-    /// these responses that were already copied or are incomplete.
+    /// The size of the Fetch responses that the next backup object's batches keep in memory. The size includes the
+    /// batches in these responses that were already copied or are incomplete.
     private var retainedBytes = 0
     private var isUploading = false
     private var afterUpload: (() -> Void)?
     private var isStopped = false
-    /// The sequence number of the chain's newest durable object, or -1.
+    /// The sequence number of the backup chain's newest durable object, or -1.
     private(set) var lastStoredSequence: Int64
 
     init(
@@ -48,9 +51,9 @@ final class ChainWriter {
         self.context = context
         self.onResult = onResult
         lastStoredSequence = session.head.name.sequence
-        // A one-time backup ends with its first point, so it must skip unreadable offsets before `failureTimeout`
-        // excludes the whole partition from that point. A continuous backup waits longer, so that a short outage of the
-        // remote storage causes no gap.
+        // A one-time backup ends with its first restore point. It must therefore skip unreadable offsets before
+        // `failureTimeout` excludes the whole partition from that restore point. A continuous backup waits longer, so
+        // that it skips no offsets during a short outage of the remote storage.
         let timeout = context.configuration.failureTimeout
         self.session.gapDelay = context.configuration.onceTimeout == nil ? timeout * 2 : timeout / 2
     }
@@ -79,7 +82,7 @@ final class ChainWriter {
         loop.scheduleTimer(at: time) { [self] in if !isStopped { step() } }
     }
 
-    /// Abandons the round, and starts the next round after a backoff.
+    /// Abandons the work on the current restore point, and starts again after a backoff.
     private func retry(after error: BackupError) {
         session.endAttempt()
         guard !isStopped, context.shouldRetry(after: error) else { return stop(with: error) }
@@ -89,7 +92,7 @@ final class ChainWriter {
         schedule(at: loop.now + backoff, start)
     }
 
-    /// Returns a completion that continues with `step` after a success, and abandons the round after a failure.
+    /// Returns a completion that continues with `step` after a success, and calls `retry(after:)` after a failure.
     private func orRetry<Value>(_ step: @escaping (Value) -> Void)
         -> BackupLocation.Completion<Value>
     {
@@ -124,7 +127,8 @@ final class ChainWriter {
         }
     }
 
-    /// Makes a chain that has no restore point yet continue the timeline of the previous chain.
+    /// Passes the previous backup chain's newest restore point to a chain that has no restore point yet. The new chain
+    /// then continues the `BackupTimeline` of the previous chain.
     private func inheritTimeline() {
         guard !hasPoint else { return }
         session.previousPoint = context.newestPoint
@@ -137,8 +141,8 @@ final class ChainWriter {
                 + "brokers belong to cluster \(id). Use a separate location for each cluster.")
     }
 
-    /// Passes a changed topic list to the session if all brokers report the same list. If the brokers disagree, the
-    /// session keeps copying the logs that it already knows.
+    /// Makes the backup follow a changed topic list, if all brokers report the same list. If the brokers disagree, the
+    /// backup keeps copying the logs that it already knows.
     private func follow(_ found: ClusterTopology, then: @escaping (BackupError?) -> Void) {
         guard !session.matches(found) else { return then(nil) }
         source.confirm(found) { [self] result in
@@ -162,8 +166,9 @@ final class ChainWriter {
         }
     }
 
-    /// Fetches every readable log up to its high watermark. The search for a restore point follows only if `failure` is
-    /// nil, and if the session has excluded all unreadable logs from the round.
+    /// Fetches every readable log up to its high watermark, and then tries to take a restore point. The method retries
+    /// later instead if `failure` is not nil, or if an unreadable partition cannot be left out of the restore point
+    /// yet.
     private func copy(pass: Int, startTime: Timestamp, failure: BackupError?) {
         let start = loop.now
         inheritTimeline()
@@ -197,7 +202,8 @@ final class ChainWriter {
         }
     }
 
-    /// Tries to leave the failed partitions out of the round. Returns true if the round can continue without them.
+    /// Tries to leave the unreadable partitions out of the next restore point. Returns true if the backup can take the
+    /// restore point without these partitions.
     private func leaveOut(_ failed: [TopicPartition], because error: BackupError) -> Bool {
         let timeout = context.configuration.failureTimeout
         guard session.leaveOut(failed, now: loop.now, timeout: timeout) else { return false }
@@ -205,7 +211,8 @@ final class ChainWriter {
         return true
     }
 
-    /// Fetches each partition up to its target. A partition that fails is skipped, and `then` receives the failure.
+    /// Fetches each partition up to its offset in `targets`. A partition that fails is skipped, and `then` receives the
+    /// failure.
     private func fetch(
         _ partitions: [TopicPartition], upTo targets: [TopicPartition: Offset],
         failure: BackupError? = nil, emptyCount: Int = 0, then: @escaping (BackupError?) -> Void
@@ -229,8 +236,8 @@ final class ChainWriter {
                 let (continued, size) = receive(&results, of: fetches)
                 if session.pendingBytes > pendingBytes { retainedBytes += size }
                 let remaining: [TopicPartition] = continued + waiting
-                // A response that reports an unreadable offset counts as progress. Such a response advances the search
-                // for readable offsets or the copy, or ends the fetches of the partition.
+                // A response that reports an unreadable offset counts as progress. After such a response, the backup
+                // either moves on to another offset or stops fetching the partition.
                 let hasProgress =
                     size > 0 || remaining.count < partitions.count
                     || results.values.values.contains {
@@ -270,7 +277,8 @@ final class ChainWriter {
         }
     }
 
-    /// Passes fetch results to the session. Returns the partitions that may be fetched again, and the bytes received.
+    /// Passes fetch results to the `BackupSession`. Returns the partitions that may be fetched again, and the number of
+    /// bytes received.
     private func receive(
         _ results: inout SourceCluster.PartitionResults<BackupSession.FetchResult>,
         of fetches: [BackupSession.Fetch]
@@ -384,8 +392,9 @@ final class ChainWriter {
         }
     }
 
-    /// Waits for the first records of the empty partitions until the next round, with long-polling Fetch requests.
-    /// These requests would delay the requests of a second writer, so they are not sent during a new full copy.
+    /// Sends long-polling Fetch requests for the empty partitions until `deadline`, to detect their first records at
+    /// once. The method sends nothing while a second writer makes a new full copy, because the waiting requests would
+    /// delay that writer's requests.
     private func watchEmptyPartitions(until deadline: Instant) {
         guard context.writerCount == 1, context.configuration.onceTimeout == nil else { return }
         source.watch(session.emptyPartitions, in: topology, until: deadline) { [self] ends in

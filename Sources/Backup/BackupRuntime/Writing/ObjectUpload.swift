@@ -9,8 +9,8 @@ extension BackupLocation {
     /// The delay between two series of upload attempts. Without the delay, a series that fails immediately would cause
     /// a busy loop, for example if a read is denied.
     private static let uploadRetryDelay = Duration.seconds(1)
-    /// The maximum number of older end pointers that are deleted after one restore point. The limit keeps a backlog
-    /// from delaying the point.
+    /// The maximum number of outdated end pointers (the `backup-end-*` objects) that are deleted after one restore
+    /// point. The limit keeps a backlog of deletions from delaying the restore point.
     private static let endPointerDeletionsMax = 4
 
     /// The key of the object with which a backup checks that the store rejects conditional overwrites.
@@ -65,8 +65,8 @@ extension BackupLocation {
                 return error.isRetriable
                     ? retry(after: failure(error)) : then(.failure(failure(error)))
             }
-            // An earlier attempt may have succeeded although its response was lost. The random salt in the object's
-            // header shows whether this process wrote the object.
+            // An earlier attempt may have succeeded although its response was lost. The random salt in the backup
+            // object's header shows whether this process wrote the object.
             read(name, 0..<Int64(ObjectCodec.prefixSize)) { found in
                 switch found {
                 case .success(let prefix) where prefix == pieces[0]: then(.success(()))
@@ -85,8 +85,8 @@ extension BackupLocation {
 
     // MARK: End pointers
 
-    /// Creates the end pointer that names a durable object, and then deletes older end pointers of the same chain
-    /// (docs/design/backup.md).
+    /// Creates an end pointer, which is a small object whose key names the backup object with the newest restore point.
+    /// Then deletes the older end pointers of the same chain (docs/design/backup.md).
     ///
     /// - Parameters:
     ///   - shouldRetry: Receives the failure after each series of attempts, and returns whether to start another
@@ -115,7 +115,8 @@ extension BackupLocation {
     }
 
     private func deleteEndPointers(before name: ObjectName, then: @escaping Completion<Void>) {
-        // The next point repeats a failed request, so a retry would only delay this point.
+        // Do not retry a failed request. The deletion is repeated after the next restore point, so a retry would only
+        // delay the current restore point.
         var location = self
         location.retryTimeout = .zero
         location.retrying({
@@ -133,14 +134,14 @@ extension BackupLocation {
 
     // MARK: Deletions
 
-    /// Deletes the end pointers of a chain, and then deletes the chain from its last object to its first object. With
-    /// this order, the remaining objects always form a valid chain.
+    /// Deletes a backup chain. The method deletes the end pointers (`backup-end-*`) first, and then the objects from
+    /// the last to the first. With this order, the remaining objects always form a valid chain.
     func delete(_ chain: ChainListing, then: @escaping Completion<Void>) {
         let objects = chain.sequences.reversed().map { chain.name($0).description }
         delete(keys: (chain.endPointers.map(\.endPointerKey) + objects)[...], then: then)
     }
 
-    /// Deletes objects in order, and stops at the first failure.
+    /// Deletes backup objects in order, and stops at the first failure.
     private func delete(keys: ArraySlice<String>, then: @escaping Completion<Void>) {
         guard let key = keys.first else { return then(.success(())) }
         retrying({ store.delete(key, completion: $0) }) {

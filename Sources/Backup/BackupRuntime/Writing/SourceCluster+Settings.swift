@@ -9,7 +9,8 @@ package import WireMessages
 extension SourceCluster {
     /// The number of resources in one DescribeConfigs request. A response has about 2 KB for each topic.
     private static let resourcesPerRequest = 500
-    /// A topic name that only a wildcard ACL is expected to match.
+    /// A topic name that no ACL is expected to mention. A request for this topic shows whether the backup may describe
+    /// the topics that only a wildcard ACL matches.
     private static let unmentionedTopic: Identifier = "0-martlet-backup-permission-check"
     /// The maximum number of groups whose offsets are fetched concurrently.
     private static let concurrentGroupsMax = 32

@@ -9,11 +9,14 @@ extension SourceCluster {
     /// The minimum time until the deadline. With less time left, `watch` sends no request.
     private static let watchTimeMin = Duration.seconds(1)
 
-    /// Keeps one Fetch request for empty partitions waiting at each leader until `deadline`. A leader responds as soon
-    /// as a partition gets its first record, so the backup learns of that record even if the leader fails before the
-    /// next round. The watch of a leader ends at the first failed request, and the next round reports the failure.
+    /// Keeps one long-polling Fetch request for the empty partitions waiting at each leader until `deadline`. A leader
+    /// responds as soon as a partition gets its first record. The backup therefore learns that the partition is not
+    /// empty, even if the leader fails before the next restore point.
     ///
-    /// - Parameter onResponse: Receives the high watermarks in each response, and returns whether the watch continues.
+    /// The polling of a leader ends at the first failed request. The work on the next restore point reports that
+    /// failure.
+    ///
+    /// - Parameter onResponse: Receives the high watermarks in each response, and returns true to continue polling.
     func watch(
         _ partitions: [TopicPartition], in topology: ClusterTopology, until deadline: Instant,
         onResponse: @escaping ([TopicPartition: Offset]) -> Bool
@@ -32,8 +35,8 @@ extension SourceCluster {
                 let ends = results.values.filter { $0.value.errorCode == .none }
                     .mapValues { Offset($0.highWatermark) }
                 let empty = led.filter { ends[$0] == .zero }
-                // A leader that throttles this client responds early although nothing has changed. End the watch in
-                // that case, to avoid a busy loop.
+                // A leader that throttles this client responds early although nothing has changed. Stop polling in that
+                // case, to avoid a busy loop.
                 guard onResponse(ends), empty.count < led.count || loop.now - start >= wait / 2
                 else { return }
                 watch(empty, in: topology, until: deadline, onResponse: onResponse)

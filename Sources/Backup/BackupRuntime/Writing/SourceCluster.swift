@@ -38,7 +38,8 @@ package final class SourceCluster {
     let loop: any EventLoop
     /// The groups whose offsets the last call of `groupOffsets(in:then:)` was not allowed to read.
     package internal(set) var deniedGroups: Set<Identifier> = []
-    /// The number of partitions in the last metadata, including the partitions of topics that are not observed.
+    /// The number of partitions in the last metadata, including the partitions of topics that the topic filter
+    /// excludes.
     package private(set) var listedPartitionCount = 0
     /// The time after which a restore point no longer waits for a broker that does not respond.
     private let failureTimeout: Duration
@@ -46,8 +47,8 @@ package final class SourceCluster {
     private var failingSince: [BrokerID: Instant] = [:]
     /// Caches whether each topic in the last metadata matches the topic filter, because matching a pattern is slow.
     private(set) var isObserved: [Identifier: Bool] = [:]
-    /// The brokers from which the topology can be read. The first broker in the list is used until a round fails, and
-    /// is then removed from the list.
+    /// The brokers from which the cluster's metadata can still be read. The first broker is used until
+    /// `changeTopologySource()` removes that broker from the list.
     private var untriedBrokers: [BrokerID] = []
     private var knownBrokers: [BrokerID] = []
 
@@ -101,7 +102,7 @@ package final class SourceCluster {
 
     // MARK: Topology
 
-    /// Reads the topology from one broker.
+    /// Reads the topics and partition leaders from one broker.
     package func topology(then: @escaping Completion<ClusterTopology>) {
         topology(from: untriedBrokers.first.map { .node($0) } ?? .any) { [self] result in
             if let topology = result.value { knownBrokers = topology.brokers }
@@ -118,8 +119,9 @@ package final class SourceCluster {
     /// Succeeds if every broker reports the topology `expected`.
     ///
     /// If a partition had a new leader, at least that leader would report a different topology. Success therefore
-    /// proves that the leaders in `expected` were current until this call, and that no other selected partition had
-    /// records. A broker that has not responded for the failure timeout is exempt, and the result lists such brokers.
+    /// proves that the leaders in `expected` were current until this call. It also proves that no selected partition
+    /// with records is missing from `expected`. A broker that has not responded for `failureTimeout` is ignored, and
+    /// the result lists such brokers.
     package func confirm(_ expected: ClusterTopology, then: @escaping Completion<[BrokerID]>) {
         gather(expected.brokers, { topology(from: .node($0), then: $1) }) { [self] all in
             let exempt = expected.brokers.filter(isUnresponsive)
@@ -231,8 +233,8 @@ package final class SourceCluster {
         }
     }
 
-    /// Returns the producers for which no transaction coordinator is writing markers. The result omits any producer
-    /// that no coordinator lists.
+    /// Sends ListTransactions to all brokers, and returns the producers for which no transaction coordinator is writing
+    /// commit or abort markers. The result omits any producer that no coordinator lists.
     package func settledProducers(
         in topology: ClusterTopology, then: @escaping (Set<ProducerID>) -> Void
     ) {
@@ -313,7 +315,7 @@ package final class SourceCluster {
 
     /// Fetches like `fetch`, but returns each partition's part of the response unchanged.
     ///
-    /// - Parameter expectedErrors: The partition-level error codes that are not recorded as the failure of the results.
+    /// - Parameter expectedErrors: The partition-level error codes that do not set `PartitionResults.failure`.
     /// - Parameter session: The fetch session with the leader, if all partitions have the same leader.
     package func fetchPartitions(
         _ fetches: [BackupSession.Fetch], in topology: ClusterTopology, bytesMax: Int,

@@ -13,7 +13,8 @@ package final class SourceFetchSession {
 
     package init() {}
 
-    /// Adds the session to a request that lists all partitions, and removes the partitions that the leader knows.
+    /// Turns a Fetch request that lists all partitions into a request of this fetch session. In an incremental request,
+    /// the method removes the partitions whose fetch parameters have not changed.
     func prepare(_ request: inout FetchRequest) {
         let entries = request.topics.flatMap { topic in
             topic.partitions.map {

@@ -3,26 +3,27 @@ package import Bytes
 package import Model
 package import Records
 
-/// The state machine that copies one partition of the source. It receives the source's responses, verifies that they
-/// continue the local log, and returns the batches to append.
+/// The state machine that copies one partition of the source cluster. It receives the source's responses, verifies that
+/// they continue the local log, and returns the batches to append.
 ///
-/// A copy lasts for one leader epoch of the destination's partition, and starts at the end of the leader's log. The
-/// caller must discard the copy if it cannot append the returned batches.
+/// An instance lasts for one leader epoch of the destination's partition, and starts at the end of the destination
+/// leader's log. The caller must discard the instance if it cannot append the returned batches.
 package struct PartitionCopy {
-    /// The end of the local log, at which a copy starts.
+    /// The state at the end of the destination's log, from which the copying continues.
     package struct LocalEnd {
         package var offset = Offset.zero
         /// The batch that ends at `offset`, or nil if the log has no such batch.
         package var lastBatch: RecordBatchHeader?
         package var openRuns: [TransactionRun] = []
         package var maxProducerID = ProducerID.none
-        /// True if an earlier copy has appended offset gaps, and may not have finished its `TombstoneCheck`.
+        /// True if the local log has offset gaps from the source cluster's compaction for which the check for missed
+        /// tombstones (`TombstoneCheck`) may not have finished.
         package var hasUncheckedGaps = false
 
         package init() {}
     }
 
-    /// The source's response for one partition.
+    /// The source cluster's Fetch response for one partition.
     package struct Response {
         package var records: SharedBytes
         package var highWatermark: Offset
@@ -37,11 +38,12 @@ package struct PartitionCopy {
         }
     }
 
-    /// The properties of the topic that decide whether a gap in the source's offsets is acceptable.
+    /// The properties of the topic that decide whether the mirror may continue after the source cluster has deleted or
+    /// compacted records that were not copied.
     package struct GapRules {
         /// The topic's `delete.retention.ms`.
         package var tombstoneRetention: Duration
-        /// True while no failover can depend on the copied records, because the topic has no cut yet.
+        /// True while the topic has no failover cut yet. No failover can then depend on the copied records.
         package var isInitialCopy: Bool
         /// True if the local log has no record that a missed tombstone could delete.
         package var isLogEmpty: Bool
@@ -60,28 +62,32 @@ package struct PartitionCopy {
         package var hasGaps = false
     }
 
-    /// The largest number of finished transactions that a copy keeps for the pending attempts to find a cut.
+    /// The maximum number of ended transactions that are kept in memory for the search for a failover cut. Beyond this
+    /// limit, these transactions are dropped, and the pending searches become invalid.
     static let runsMax = 20_000
-    /// The largest number of producers in `inputTopics`. At this limit, the copy forgets the lowest producer ID.
+    /// The largest number of producers in `inputTopics`. At this limit, the entry with the lowest producer ID is
+    /// dropped.
     static let inputProducersMax = 10_000
-    /// The largest number of `milestones`, and the shortest time between two milestones. While the list is full, the
-    /// copy records no new milestone, so the reported lag can exceed the real lag.
+    /// The maximum number of entries in `milestones`, and the minimum time between two entries. While the list is full,
+    /// no entry is added, so the reported lag can exceed the real lag.
     private static let milestonesMax = 600
     private static let milestoneInterval = Duration.seconds(1)
-    /// The longest lag for which the copy relies on `delete.retention.ms`. During a longer lag, that config may have
-    /// been lowered and raised again.
+    /// The largest lag of the mirror at which the topic's `delete.retention.ms` is still trusted. During a longer lag,
+    /// that config may have been lowered and raised again without the mirror noticing.
     private static let trustedLagMax = Duration.seconds(2)
 
     package let partition: TopicPartition
-    /// The reason why the copy cannot continue without the operator's decision.
+    /// The reason why the mirror cannot continue to copy this partition without the operator's decision, or nil.
     package private(set) var failure: String?
-    /// A description of the records that the copy has missed, if the copy has continued without them.
+    /// A warning that names the records which the source cluster deleted before they were copied, if the copying has
+    /// continued without these records.
     package private(set) var warning: String?
-    /// The source's high watermark in the latest response.
+    /// The source cluster's high watermark in the latest response.
     package private(set) var sourceEnd: Offset?
-    /// The source's log start offset in the latest response.
+    /// The source cluster's log start offset in the latest response.
     package private(set) var sourceStart = Offset.zero
-    /// The latest time at which the source had no record beyond the present end of the copy.
+    /// The latest time at which the source partition had no records other than those that have now been copied. The
+    /// partition's lag is measured from this time.
     package private(set) var caughtUpTime: Timestamp
     /// False while `caughtUpTime` is still the initial value.
     package private(set) var isLagMeasured = false
@@ -90,27 +96,34 @@ package struct PartitionCopy {
     package private(set) var inputTopics: [ProducerID: Set<Identifier>] = [:]
     /// An offset at or after the end of the last data batch. Any batch beyond this offset is a transaction marker.
     package private(set) var dataEnd: Offset
-    /// The check that must pass before a cut may include the offset gaps that the copy has read, or nil. The caller
-    /// fetches and compares the records of the check, and then calls `concludeCheck()`.
+    /// The pending check for missed tombstones, or nil if no check is needed. The check starts when the mirror reads
+    /// offset gaps that compaction has left in the source cluster. The partition gets no new failover cut until the
+    /// check passes. The caller fetches and compares the records for the check, and then calls `concludeCheck()`.
     package var check: TombstoneCheck?
     /// The offset of the last fetch, if that fetch failed with OFFSET_OUT_OF_RANGE. The caller must then look up the
-    /// source's log start offset.
+    /// source cluster's log start offset.
     package private(set) var outOfRangeOffset: Offset?
     private var tracker: LogTracker
     private var finishedRuns: [TransactionRun] = []
     private var generationNumber: Int64
-    /// Earlier high watermarks of the source that the copy has not reached yet, and the times of these responses.
+    /// Samples of the source cluster's high watermark that the copy has not reached yet, each with the time of its
+    /// Fetch response. When the copy reaches a sample, the sample's time becomes `caughtUpTime`.
     private var milestones: [(offset: Offset, time: Timestamp)] = []
-    /// The state of the copy before it skipped deleted records, until the local log has been moved past these records.
+    /// The progress of the copy before it skipped records that the source cluster had deleted. The value is nil unless
+    /// the local log still has to be advanced past the skipped offsets.
     private var beforeSkip: LogProgress?
 
+    /// Creates the state machine that continues to copy a partition from the end of the local log.
+    ///
     /// - Parameters:
-    ///   - caughtUpTime: A time at which the source had no record beyond `end`.
-    ///   - seed: A random number from which `generation` starts, so that different copies have different generations.
+    ///   - caughtUpTime: A time at which the source cluster had no record beyond `end`.
+    ///   - seed: A random number from which `generation` starts, so that different instances have different values of
+    ///     `generation`.
     package init(
         _ partition: TopicPartition, from end: LocalEnd, caughtUpTime: Timestamp, seed: UInt64
     ) {
-        // An empty batch without a producer was appended by an earlier copy, and has no leader epoch of the source.
+        // Ignore a last batch that is empty and has no producer. The mirror itself has appended that batch to cover
+        // deleted offsets, so the source cluster does not have the batch.
         let last = end.lastBatch.flatMap { $0.recordCount > 0 || $0.hasProducerID ? $0 : nil }
         let progress = LogProgress(
             position: end.offset, lastEpoch: last?.partitionLeaderEpoch ?? .none,
@@ -128,9 +141,12 @@ package struct PartitionCopy {
 
     // MARK: Cuts
 
-    /// A number that changes whenever the pending attempts to find a cut become invalid. The value is nil if the
-    /// copy has not been compared with the source's log yet, has failed, is skipping deleted records, or has not
-    /// finished its `check`.
+    /// A version number that changes whenever the offsets that were read earlier can no longer be used for a failover
+    /// cut of this partition.
+    ///
+    /// The value is nil while the partition cannot get a failover cut. That is the case until the copy has been
+    /// compared with the source cluster's log, after a failure, while deleted records are being skipped, and while
+    /// `check` is pending.
     package var generation: Int64? {
         tracker.confirmedEpoch == nil || failure != nil || beforeSkip != nil || check != nil
             ? nil : generationNumber
@@ -139,15 +155,17 @@ package struct PartitionCopy {
     /// The transactions that have ended and have not been forgotten, followed by the open transactions.
     package var runs: [TransactionRun] { finishedRuns + tracker.runs }
 
-    /// Forgets the transactions whose markers are below `offset`, because no pending attempt needs them.
+    /// Forgets the transactions whose markers are below `offset`. The caller must ensure that the search for the next
+    /// failover cut does not need these transactions.
     package mutating func forgetRuns(endingBelow offset: Offset) {
         finishedRuns.removeAll { $0.markerOffset ?? offset < offset }
     }
 
-    /// The group offsets that the copy has read so far, if the partition belongs to `__consumer_offsets`.
+    /// The group offsets that the mirror has read so far, if the partition belongs to `__consumer_offsets`.
     package var offsetsSnapshot: OffsetsSnapshot { OffsetsSnapshot(tracker: tracker) }
 
-    /// Moves the finished transactions out of the tracker, so that the tracker applies their group offsets at once.
+    /// Moves the ended transactions from `tracker` to `finishedRuns`, so that `tracker` applies their offset commits at
+    /// once. Also updates `inputTopics`.
     private mutating func collectRuns() {
         for run in tracker.runs {
             if run.markerOffset != nil { finishedRuns.append(run) }
@@ -170,7 +188,7 @@ package struct PartitionCopy {
     /// Makes the next fetch compare the last copied batch again, because a source broker may have restarted.
     package mutating func requireComparison() { tracker.confirmedEpoch = nil }
 
-    /// Returns true if the source's leader in `leaderEpoch` is known to have the last copied batch.
+    /// Returns true if the source cluster's leader in `leaderEpoch` is known to have the last copied batch.
     package func isConfirmed(in leaderEpoch: LeaderEpoch) -> Bool {
         tracker.confirmedEpoch == leaderEpoch
     }
@@ -190,7 +208,7 @@ package struct PartitionCopy {
         outOfRangeOffset = fetch.offset
     }
 
-    /// Receives the source's log start offset after OFFSET_OUT_OF_RANGE.
+    /// Receives the source cluster's log start offset after OFFSET_OUT_OF_RANGE.
     package mutating func receive(logStart start: Offset, rules: GapRules) {
         guard let requested = outOfRangeOffset.take() else { return }
         guard start > requested else {
@@ -237,7 +255,8 @@ package struct PartitionCopy {
         let (start, read) = (position, try tracker.read(records))
         collectRuns()
         tracker.confirmedEpoch = fetch.leaderEpoch
-        // Compaction removes a record in favor of a later record, which may lie beyond the cut of a pending attempt.
+        // Invalidate the pending searches for a failover cut. Compaction has removed a record because a later record
+        // has the same key, and a cut at the offsets read earlier may end before that later record.
         if read.hasGaps || isCompacted { generationNumber += 1 }
         if read.hasGaps { noteGap(in: response, rules: rules, now: now) }
         check?.skip(to: response.logStartOffset)
@@ -257,9 +276,9 @@ package struct PartitionCopy {
 
     // MARK: Compaction
 
-    /// Handles an offset gap that compaction has left in the source. A tombstone or a transaction marker that was
-    /// written after `caughtUpTime` stays in the source's log for `delete.retention.ms`. A copy with a smaller lag has
-    /// therefore missed no tombstone and no marker. A copy with a larger lag, or with a lag of `trustedLagMax` or more,
+    /// Handles an offset gap that compaction has left in the source cluster. A tombstone or a transaction marker that
+    /// was written after `caughtUpTime` stays in the source's log for `delete.retention.ms`. If the lag is below both
+    /// that time and `trustedLagMax`, the mirror has therefore missed no tombstone and no marker. Otherwise this method
     /// starts a `TombstoneCheck`.
     private mutating func noteGap(in response: Response, rules: GapRules, now: Timestamp) {
         check?.extendSearch(to: response.highWatermark)
@@ -268,8 +287,8 @@ package struct PartitionCopy {
         check = TombstoneCheck(below: position)
     }
 
-    /// Fails the copy if it has reached the source's high watermark and still has an open transaction that began below
-    /// the source's last stable offset. Compaction has then removed the marker of that transaction.
+    /// Sets `failure` if the copy has reached the source cluster's high watermark and still has an open transaction
+    /// that began below the source's last stable offset. Compaction has then removed the marker of that transaction.
     private mutating func checkMarkers(with response: Response) {
         let stable = response.lastStableOffset
         // The last stable offset is never below the log start offset, even if an open transaction began earlier.
@@ -281,7 +300,8 @@ package struct PartitionCopy {
             + "\(run.offsets.lowerBound.rawValue) before that marker was copied."
     }
 
-    /// Ends the check if it has a result, and fails the copy if the local log lacks a tombstone.
+    /// Ends the check for missed tombstones if that check has a result. Sets `failure` if the local log lacks a
+    /// tombstone.
     package mutating func concludeCheck() {
         switch check?.conclude() {
         case .pending, nil: break
@@ -295,12 +315,12 @@ package struct PartitionCopy {
 
     // MARK: Deleted records
 
-    /// Returns the batches that bridge the gap between the local log's end and the source's log start offset.
+    /// Returns the batches that bridge the gap between the local log's end and the source cluster's log start offset.
     ///
     /// The deleted records may have included the markers of open transactions. These transactions would block
     /// `read_committed` consumers forever, so the result has an abort marker for each of them. If the source's log is
-    /// empty, an empty batch gives the local log the source's end offset. The next cut moves the log start offset past
-    /// all of these batches.
+    /// empty, an empty batch gives the local log the source's end offset. The next failover cut moves the log start
+    /// offset past all of these batches.
     private mutating func bridge(
         from old: LogProgress, to start: Offset, before batches: SharedBytes, now: Timestamp
     ) -> [SharedBytes] {
@@ -347,7 +367,8 @@ package struct OffsetsSnapshot {
     var position: Offset { tracker.progress.position }
     var count: Int { tracker.groupOffsetCount }
 
-    /// Returns the offsets of the snapshot, updated with the commits of transactions that have ended after it.
+    /// Returns the group offsets of the snapshot, updated with the offset commits of the transactions in `runs`. These
+    /// transactions have ended after the snapshot was taken.
     func offsets(including runs: [TransactionRun]) -> [GroupPartition: GroupOffset] {
         tracker.groupOffsets(including: runs)
     }

@@ -2,54 +2,59 @@ internal import Bytes
 package import Model
 package import Records
 
-/// The check that a copy has missed no tombstone, after the copy has read offset gaps that compaction left in the
-/// source (docs/design/mirror.md).
+/// The check that a mirror has missed no tombstone in a partition. The check runs after the mirror has read offset gaps
+/// that compaction left in the source (docs/design/mirror.md).
 ///
-/// The check reads the local log and the source's log side by side. Compaction removes a committed value only if a
-/// later record has the same key. If the source lacks a value, and the local log has no later record with that key, the
-/// source has removed a tombstone before the mirror copied that tombstone. The result does not depend on
+/// The check reads the local log and the source cluster's log side by side. Compaction removes a committed value only
+/// if a later record has the same key. If the source lacks a value, and the local log has no later record with that
+/// key, the source has removed a tombstone before the mirror copied that tombstone. The result does not depend on
 /// `delete.retention.ms`.
 package struct TombstoneCheck {
     package enum Verdict: Equatable {
         case pending
         case passed
-        /// The source has deleted the key of the record at this offset, and the local log lacks the tombstone.
+        /// The source cluster has deleted the key of the record at this offset, and the local log lacks the tombstone.
         case missed(Offset)
     }
 
-    /// The offset from which the next fetch must read the source's log.
+    /// The offset from which the next fetch must read the source cluster's log.
     package private(set) var position = Offset.zero
-    /// The end of the records whose tombstones may have been missed.
+    /// The end offset of the local records that the check examines. Only the tombstones for these records may have been
+    /// missed.
     private let checkedEnd: Offset
-    /// The largest number of entries in `removed`. If `removed` is full, the next pass checks the remaining records.
+    /// The maximum number of entries in `removed`. If `removed` is full, a further pass over the log checks the
+    /// remaining records.
     private let keysMax: Int
-    /// The offset of each value that the source lacks and that no later local record has replaced yet, by the hash of
-    /// its key.
+    /// The local records that compaction has removed in the source cluster, and for which no later local record with
+    /// the same key has been found yet. Each entry maps the hash of the key to the record's offset.
     private var removed: [Int: Offset] = [:]
-    /// The end of the records that the current pass checks.
+    /// The end offset of the records that the current pass over the log checks.
     private var passEnd: Offset
-    /// The offset up to which the pass searches for later records with the keys in `removed`. It is a high watermark of
-    /// the source, so the records that caused the removal of these values lie below it.
+    /// The offset up to which the check searches for later records with the keys in `removed`. This offset is a high
+    /// watermark of the source cluster, so any record that has replaced a removed record lies below this offset.
     private var searchEnd = Offset.zero
-    /// The offset of the value for which the previous pass has found no later record.
+    /// The offset of a record whose tombstone seemed to be missing in the previous pass over the log. A second pass
+    /// must confirm that result.
     private var suspect: Offset?
 
     package init(below end: Offset, keysMax: Int = 1 << 18) {
         (checkedEnd, passEnd, self.keysMax) = (end, end, keysMax)
     }
 
-    /// Extends the search to `highWatermark`, because the newest record of a compacted key can lie anywhere below that
-    /// offset.
+    /// Extends the search for later records with the same key up to `highWatermark`, because the newest record of a
+    /// compacted key can lie anywhere below that offset.
     mutating func extendSearch(to highWatermark: Offset) {
         searchEnd = max(searchEnd, highWatermark)
     }
 
-    /// Skips the records below a log start offset. The next cut deletes these records in the local log too.
+    /// Moves the check past the records below a log start offset. These records need no check, because the mirror also
+    /// deletes them from the local log.
     package mutating func skip(to start: Offset) {
         if start > position { (position, removed) = (start, [:]) }
     }
 
-    /// Compares the records from `position` to `end`.
+    /// Compares the local records from `position` to `end` with the source cluster's records, and notes the records
+    /// that compaction has removed in the source.
     ///
     /// - Parameters:
     ///   - local: The committed data batches of the local log in that range.
@@ -95,14 +100,15 @@ package struct TombstoneCheck {
         return offsets
     }
 
-    /// Returns the result of the comparisons. If the current pass has ended without a result, the next pass begins.
+    /// Returns the result of the check so far. If the current pass over the log has ended without a final result, this
+    /// method starts the next pass.
     package mutating func conclude() -> Verdict {
         guard position >= passEnd, removed.isEmpty || position >= searchEnd else { return .pending }
         let first = removed.values.min()
         if let first, first == suspect { return .missed(first) }
         guard first != nil || passEnd < checkedEnd else { return .passed }
-        // A second pass must confirm a missing tombstone, because this cluster's own compaction may have removed the
-        // value and its tombstone during the first pass.
+        // A second pass over the log must confirm a missing tombstone, because this cluster's own compaction may have
+        // removed the value and its tombstone during the first pass.
         (position, suspect) = (first ?? passEnd, first)
         (removed, passEnd) = ([:], checkedEnd)
         return .pending

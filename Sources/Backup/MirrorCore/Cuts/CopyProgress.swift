@@ -2,12 +2,15 @@ package import BackupCore
 package import InternalRecords
 package import Model
 
-/// The progress of the copy of one log, which is an input of the search for a cut.
+/// The progress of the mirror in copying one partition. The mirror's coordinator uses this progress to choose the
+/// partition's failover cut, which is the offset at which a failover would end the log.
 package struct CopyProgress {
-    /// The lag at which the coordinator's round stops waiting for a copy. A later round completes the attempt instead.
+    /// The lag at which a partition counts as lagging. The mirror's coordinator does not wait for a lagging partition,
+    /// and computes that partition's failover cut later.
     package static let lagMax = Duration.seconds(2)
 
-    /// See `PartitionCopy.generation`.
+    /// A version number that changes whenever the offsets that were read earlier can no longer be used for a failover
+    /// cut, or nil if the partition cannot get a cut at present. See `PartitionCopy.generation`.
     let generation: Int64?
     let position: Offset
     /// The offset below which the destination has committed the copied batches.
@@ -18,7 +21,8 @@ package struct CopyProgress {
     let isLagging: Bool
     /// The transactional producers that have written to the copied part of the log.
     let producers: Set<ProducerID>
-    /// See `PartitionCopy.inputTopics`.
+    /// The topics for which each transactional producer has committed group offsets, if this partition belongs to
+    /// `__consumer_offsets`.
     private(set) var inputTopics: [ProducerID: Set<Identifier>] = [:]
 
     /// Creates the progress of a partition of `__consumer_offsets`, which the coordinator reads without storing it.

@@ -1,8 +1,9 @@
 package import BackupCore
 package import Model
 
-/// The offsets that were read from the source at one time. A cut can be computed from these offsets once the copies
-/// have reached them.
+/// One attempt to find a failover cut, which is an end offset for each partition that splits no transaction. The
+/// attempt holds the offsets that were read from the source cluster at one time. The cut can be computed once the
+/// mirror has copied the partitions up to these offsets.
 ///
 /// The coordinator creates the attempt from the current progress of the copies, the group offsets and the source's log
 /// start offsets. The coordinator then reads all high watermarks of the source several times, and adds each reading as
@@ -10,9 +11,11 @@ package import Model
 package struct CutAttempt {
     /// The group offsets that were read before the first reading of the high watermarks.
     package enum GroupOffsets {
-        /// The partitions of `__consumer_offsets`. `isComplete` is false if a partition is missing or outdated.
+        /// The group offsets that were read from each partition of `__consumer_offsets`. `isComplete` is false if a
+        /// partition is missing or outdated.
         case snapshots([TopicPartition: OffsetsSnapshot], isComplete: Bool)
-        /// The responses of the group coordinators, if the mirror may not read `__consumer_offsets`.
+        /// The group offsets that were fetched from the group coordinators, because the mirror may not read
+        /// `__consumer_offsets`.
         case fetched([GroupPartition: GroupOffset])
     }
 
@@ -25,16 +28,19 @@ package struct CutAttempt {
 
     /// A time before the first reading of the high watermarks.
     let time: Timestamp
-    /// All partitions that the source had during the attempt, including the partitions that could not be read.
+    /// All partitions that the source cluster had during this attempt to find a failover cut, including the partitions
+    /// that could not be read.
     let sourcePartitions: Set<TopicPartition>
     let groupOffsets: GroupOffsets
     let logStarts: [TopicPartition: Offset]
-    /// The initial generation and position of each copy for which the attempt is valid.
+    /// The partitions for which this attempt can still yield a failover cut. Each entry has the values of
+    /// `CopyProgress.generation` and `CopyProgress.position` at the start of the attempt.
     private var copies: [TopicPartition: (generation: Int64, position: Offset)] = [:]
     private(set) var sweeps: [Sweep] = []
-    /// The position in the order of the attempts, which `CutHistory` assigns.
+    /// The sequence number of this attempt to find a failover cut. `CutHistory` assigns ascending numbers.
     var number = 0
-    /// True if the order of the readings depends on the assumption of `OverlappingSweeps` about the link's delay.
+    /// True if the requests for the high watermarks have overlapped in time. Their order of execution then rests on an
+    /// assumption about the network delay to the source cluster's brokers (see `OverlappingSweeps`).
     package var assumesLinkDelay = false
 
     package init(
@@ -56,8 +62,8 @@ package struct CutAttempt {
     package var partitions: [TopicPartition] { copies.keys.sorted() }
     package var sweepCount: Int { sweeps.count }
 
-    /// Adds a reading of the high watermarks. The attempt becomes invalid for each partition whose high watermark is
-    /// missing or has decreased.
+    /// Adds a reading of the high watermarks. This attempt can no longer yield a failover cut for a partition whose
+    /// high watermark is missing or has decreased.
     ///
     /// - Parameter settled: The producers for which no transaction marker was being written, according to a request
     ///   between the previous reading and this reading.
@@ -74,7 +80,7 @@ package struct CutAttempt {
         return snapshots
     }
 
-    /// The number of partitions and group offsets, which determines the attempt's use of memory.
+    /// The number of partitions and group offsets that this value stores, as a measure of its memory use.
     var entryCount: Int {
         switch groupOffsets {
         case .snapshots(let all, _): all.values.reduce(sourcePartitions.count) { $0 + $1.count }
@@ -82,13 +88,15 @@ package struct CutAttempt {
         }
     }
 
-    /// The relation between the copy of a partition and the attempt.
+    /// The result of checking whether a partition has been copied far enough for this attempt to yield a failover cut.
     enum Status {
-        /// The destination has committed the partition up to the last high watermark of the attempt.
+        /// The destination has committed the partition's records up to the source cluster's high watermark that this
+        /// attempt read last.
         case reached
         case behind
-        /// The source's partition could not be read, or the copy was unverified when the attempt began. The attempt is
-        /// also invalid if the copy has since read an offset gap or moved to another leader.
+        /// The attempt cannot yield a failover cut for the partition. Either the source partition was unreadable, or
+        /// the copy had not been compared with the source cluster's log when the attempt began. This status also
+        /// applies if the copy has since read an offset gap, or has moved to another leader.
         case invalid
     }
 
@@ -99,9 +107,11 @@ package struct CutAttempt {
         return copy.committedEnd >= end ? .reached : .behind
     }
 
-    /// Returns true if a copy has not reached the attempt yet but can still complete it. After each new connection, a
-    /// copy has no generation until it has been compared with the source's log. The copy then has its former generation
-    /// again.
+    /// Returns true if a partition has not been copied up to this attempt's high watermark yet, but can still get a
+    /// failover cut from this attempt.
+    ///
+    /// A nil `generation` does not rule that out. After each reconnection, `generation` is nil until the copy has been
+    /// compared with the source cluster's log, and then returns to its former value.
     func isPending(for partition: TopicPartition, _ copy: CopyProgress) -> Bool {
         guard let initial = copies[partition]?.generation, copy.generation ?? initial == initial
         else { return false }

@@ -3,20 +3,23 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// The partitions that share a cut (decision 0501).
+/// A set of partitions whose failover cuts must be computed together, because a transaction can span these partitions
+/// (decision 0501). A failover cut is the offset at which a failover would end a log.
 ///
 /// A transactional producer *connects* the topics to which it has written and the topics for which it has committed
 /// group offsets. Connected topics form one group. Each partition of any other topic forms a group of its own.
 struct CutGroup {
     /// The topics in the order of their names.
     var topics: [MirroredTopic]
-    /// The group's only partition if the group has no transactional producers, and otherwise nil.
+    /// The single partition of this `CutGroup` if no transactional producer uses the topic. The value is nil if the
+    /// `CutGroup` consists of whole topics that transactions connect.
     var partition: TopicPartition?
     var producers: Set<ProducerID> = []
 
-    /// Divides topics into groups.
+    /// Divides topics into the sets of partitions whose failover cuts must be computed together.
     ///
-    /// - Parameter topicsByProducer: The topics that each producer connects.
+    /// - Parameter topicsByProducer: For each transactional producer, the topics to which the producer has written or
+    ///   for which it has committed group offsets.
     static func all(of topics: [MirroredTopic], topicsByProducer: [ProducerID: Set<Identifier>])
         -> [CutGroup]
     {
@@ -48,7 +51,8 @@ struct CutGroup {
         return groups
     }
 
-    /// Returns the group's partitions in one of its topics, with their stored cuts.
+    /// Returns the partitions of `topic` that belong to this `CutGroup`, each with the end offset of its stored
+    /// failover cut.
     func partitions(of topic: MirroredTopic) -> [Member] {
         (partition.map { [$0] } ?? topic.partitionNames).map {
             Member(
@@ -60,14 +64,15 @@ struct CutGroup {
     struct Member {
         let name: TopicPartition
         let key: PartitionKey
-        /// The end of the partition's stored cut.
+        /// The end offset of the partition's failover cut in the cluster metadata.
         let storedEnd: Offset
     }
 }
 
 extension MirroredTopicState {
-    /// True if the topic had records when the mirror began to copy it, and has no cut yet. A topic that the source has
-    /// created since the mirror's newest cut was empty at that cut, and is therefore not in its first copy.
+    /// True while the mirror makes the initial copy of a topic that already had records, until the topic gets its first
+    /// failover cut. The value is false for a topic that the source cluster has created after the mirror's newest cut,
+    /// because that topic was empty at that cut.
     var isInFirstCopy: Bool { !hasCut && !isInCut }
 }
 

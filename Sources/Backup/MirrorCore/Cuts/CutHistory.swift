@@ -3,39 +3,44 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// The state machine that keeps a mirror's attempts to find a cut until the copies reach them (decision 0501).
+/// The state machine that keeps a mirror's recent attempts to find a failover cut (decision 0501). Each `CutAttempt`
+/// holds high watermarks of the source cluster, and is kept until the mirror has copied the partitions up to these
+/// offsets.
 ///
-/// In each round, the coordinator appends an attempt, runs a `CutSelection`, and reports the cut that it has stored.
-/// The history is not persistent. A new coordinator starts without attempts, and the stored cuts remain valid.
+/// The mirror's coordinator periodically appends an attempt, runs a `CutSelection`, and records the cut that it has
+/// stored in the metadata. The history is not persistent. A new coordinator starts without attempts, and the stored
+/// cuts remain valid.
 package struct CutHistory {
-    /// The attempt that a partition has completed.
+    /// The `CutAttempt` from which a partition's newest failover cut was computed.
     struct Completion {
-        /// The number of the last attempt whose high watermarks the cut has used. The next cut starts after that
-        /// attempt, so that the next cut includes every transaction of this cut.
+        /// The sequence number of the last `CutAttempt` whose high watermarks were used for the failover cut. The next
+        /// cut is computed from later attempts, so that it includes every transaction of this cut.
         let number: Int
-        /// The time of the partition's cut, or nil if the history does not know that time.
+        /// The time of the partition's failover cut, or nil if the history does not know that time.
         let time: Timestamp?
     }
 
-    /// The result of the DescribeProducers requests for a partition whose copy is behind the source.
+    /// The transactional producers of a source partition that has not been copied completely, according to
+    /// DescribeProducers requests.
     struct Description {
         var producers: Set<ProducerID>?
-        /// The number of the newest attempt when `producers` was read.
+        /// The sequence number of the newest `CutAttempt` at the time when `producers` was read.
         var attemptNumber = 0
         /// The time of the first failed request since the last successful request.
         var failingSince: Instant?
     }
 
-    /// The maximum number of attempts that the search tries as the start of one group's cut. The search tries an older
-    /// attempt if the newer attempts do not determine a cut.
+    /// The maximum number of `CutAttempt` values from which one search tries to compute the failover cut of a set of
+    /// partitions. The search tries an older attempt if the newer attempts do not determine a cut.
     static let startsMax = 6
-    /// The limits of the history. Beyond these limits, the history drops the attempts that are closest in time to their
-    /// neighbors, so the cuts of a lagging copy become less frequent. The history always keeps `startsMax + 2`
-    /// attempts.
+    /// The limits on the number of stored attempts to find a failover cut, and on the total number of their partitions
+    /// and group offsets. Beyond these limits, the history drops the attempts that are closest in time to their
+    /// neighbors. A lagging partition then gets new cuts less often. The limits never reduce the history below
+    /// `startsMax + 2` attempts.
     package static let attemptsMax = 300
     private static let entriesMax = 250_000
 
-    /// The attempts in ascending order.
+    /// The stored attempts to find a failover cut, oldest first.
     private(set) var attempts: [CutAttempt] = []
     private(set) var completions: [PartitionKey: Completion] = [:]
     private(set) var descriptions: [TopicPartition: Description] = [:]
@@ -44,7 +49,8 @@ package struct CutHistory {
 
     package var attemptCount: Int { attempts.count }
 
-    /// A warning if a recent attempt depends on the assumption of `OverlappingSweeps` about the link's delay, or nil.
+    /// A warning for the operator if a recent failover cut may rely on an assumption about the network delay to the
+    /// source cluster's brokers (see `OverlappingSweeps`). Otherwise the value is nil.
     package var linkDelayWarning: String? {
         guard attempts.contains(where: \.assumesLinkDelay) else { return nil }
         return
@@ -52,8 +58,8 @@ package struct CutHistory {
             + "brokers differ by at most 10 ms."
     }
 
-    /// Appends an attempt that has all its readings of the high watermarks, and drops the attempts that no copy still
-    /// has to reach.
+    /// Appends an attempt to find a failover cut, after all its high watermarks have been read. Drops the old attempts
+    /// that no partition still needs.
     ///
     /// - Parameter topics: The topics that are being copied.
     package mutating func append(
@@ -73,7 +79,8 @@ package struct CutHistory {
         attempts.removeFirst(max(0, (firstPending ?? attempts.count - 1) - Self.startsMax))
         let fitting = Self.entriesMax / max(attempt.entryCount, 1)
         while attempts.count > max(min(fitting, Self.attemptsMax), Self.startsMax + 2) {
-            // The newest attempts stay, because an undecided attempt needs the readings that closely follow it.
+            // Never drop the newest attempts. If one attempt does not determine a failover cut, the search also needs
+            // the high watermarks that were read shortly after that attempt.
             let spans = (1..<attempts.count - Self.startsMax).map {
                 (index: $0, span: attempts[$0 + 1].time - attempts[$0 - 1].time)
             }
@@ -81,7 +88,8 @@ package struct CutHistory {
         }
     }
 
-    /// Receives the transactional producers of the source's partitions, which were read after the newest attempt.
+    /// Stores the transactional producers that DescribeProducers has returned for the source cluster's partitions. The
+    /// requests must have been sent after the newest `CutAttempt` was appended.
     ///
     /// - Parameter requested: The partitions that were requested. A partition without a result could not be read.
     package mutating func receive(
@@ -99,14 +107,17 @@ package struct CutHistory {
         }
     }
 
-    /// Records that the metadata has `cut`, so that no partition returns to an earlier attempt.
+    /// Records that `cut` has been stored in the cluster metadata, so that no later failover cut is computed from older
+    /// high watermarks.
     package mutating func recordStored(_ cut: MirrorCut) {
         completions.merge(cut.attempts) { $1 }
-        // The copy of a partition that has completed the newest attempt knows all of the partition's producers.
+        // These partitions have been copied up to the newest high watermarks, so their local logs show all their
+        // producers. The DescribeProducers results are no longer needed.
         for partition in cut.dataEnds.keys { descriptions[partition] = nil }
     }
 
-    /// Records that the stored cuts of all partitions were still current at `time`.
+    /// Advances the time of the stored failover cuts of `topics` to `time`, because the source cluster's partitions had
+    /// not changed until then.
     package mutating func recordUnchanged(of topics: [MirroredTopic], until time: Timestamp) {
         let ids = Set(topics.map(\.id))
         for (key, completion) in completions where ids.contains(key.topicID) {
@@ -115,15 +126,16 @@ package struct CutHistory {
         }
     }
 
-    /// Records that the request to store `cut` has failed. The controller may still have applied that request.
+    /// Records that the request to store `cut` has failed. The controller may still have applied that request, so no
+    /// later failover cut may be computed from older high watermarks.
     package mutating func recordUnconfirmed(_ cut: MirrorCut) {
         for (key, completion) in cut.attempts {
             completions[key] = Completion(number: completion.number, time: completions[key]?.time)
         }
     }
 
-    /// Returns the offset below which no attempt needs the finished transactions in a partition of
-    /// `__consumer_offsets`.
+    /// Returns the lowest offset in a partition of `__consumer_offsets` from which a stored `CutAttempt` needs the
+    /// transactions. The transactions that ended below this offset can be forgotten.
     package func firstNeededOffset(of partition: TopicPartition) -> Offset? {
         attempts.lazy.compactMap { $0.snapshots[partition]?.position }.min()
     }

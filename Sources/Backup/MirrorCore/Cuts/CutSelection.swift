@@ -3,17 +3,22 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// The search for the newest attempt that each `CutGroup` can complete (decision 0501).
+/// The computation of a mirror's new failover cuts, which are the offsets at which a failover would end the logs
+/// (decision 0501). For each set of partitions that transactions connect (`CutGroup`), it selects the newest
+/// `CutAttempt` whose high watermarks the mirror has copied.
 package struct CutSelection {
-    /// The reason why a group has not completed an attempt.
+    /// The reason why a set of partitions (`CutGroup`) gets no new failover cut.
     package enum Obstacle: Equatable {
-        /// The destination has not committed this partition up to the attempt's last high watermark yet.
+        /// The destination has not committed this partition's records up to the high watermark that was read from the
+        /// source cluster.
         case behind(TopicPartition)
-        /// The newest attempt is invalid for this partition. See `CutAttempt.Status.invalid`.
+        /// The newest offsets that were read from the source cluster cannot be used for this partition, for example
+        /// because the partition was unreadable. See `CutAttempt.Status.invalid`.
         case invalid(TopicPartition)
-        /// The source's high watermark of this partition is below the stored cut.
+        /// The source cluster's high watermark of this partition is below the stored failover cut.
         case belowStoredCut(TopicPartition)
-        /// The high watermarks must be read again to decide whether the cut includes this producer's transaction.
+        /// The high watermarks must be read again to decide whether the failover cut includes this producer's
+        /// transaction.
         case undecided(TopicPartition, ProducerID)
         /// A transaction may have written to this partition, whose producers are unknown.
         case unknownProducers(TopicPartition)
@@ -21,15 +26,17 @@ package struct CutSelection {
         case notCopied(MirroredTopic)
     }
 
-    /// The time for which an unreadable partition delays all groups with transactions. After that time, the partition
-    /// delays only the groups of its known producers.
+    /// The time for which an unreadable source partition delays the failover cuts of all topics with transactions.
+    /// After that time, the partition delays only the topics that its known producers use.
     package static let unreadableGracePeriod = Duration.seconds(5)
 
-    /// The obstacles of the groups that have completed no attempt in this search.
+    /// One reason for each set of partitions (`CutGroup`) that has no new failover cut.
     package private(set) var obstacles: [Obstacle] = []
-    /// True if a copy has not reached the newest attempt yet, but is not lagging and is likely to reach it soon.
+    /// True if a partition has not been copied up to the newest high watermark of the source yet, but has little lag
+    /// and is likely to get there soon.
     package private(set) var isCatchingUp = false
-    /// The partitions whose producers the coordinator must read in the source, in ascending order.
+    /// The source partitions for which the mirror's coordinator must send DescribeProducers requests, in ascending
+    /// order.
     package private(set) var partitionsToDescribe: [TopicPartition] = []
     private let history: CutHistory
     private let topics: [MirroredTopic]
@@ -38,13 +45,14 @@ package struct CutSelection {
     private var producers: [TopicPartition: Set<ProducerID>] = [:]
     private var partitionWithUnknownProducers: TopicPartition?
     private var found = MirrorCut()
-    /// The results of the completed attempts, by the attempt's index. A result has the partitions that have completed
-    /// the attempt, and the transactions in `__consumer_offsets` that their cuts include.
+    /// The results for each `CutAttempt` that has yielded a failover cut, keyed by the attempt's index in the history.
+    /// A result lists the partitions that have got a cut. It also lists the transactions in `__consumer_offsets` that
+    /// these cuts include.
     private var completed:
         [Int: (partitions: Set<TopicPartition>, offsetRuns: [TopicPartition: [TransactionRun]])] =
             [:]
 
-    /// Runs the search.
+    /// Computes the newest possible failover cuts from the attempts in `history`.
     ///
     /// - Parameters:
     ///   - topics: The mirror's topics that have not failed over, in the order of their names.
@@ -67,7 +75,8 @@ package struct CutSelection {
         }
     }
 
-    /// Returns the cuts of the groups that have completed an attempt, with their group offsets.
+    /// Returns the new failover cuts, together with the committed offsets that the source cluster's consumer groups had
+    /// at these cuts.
     package func makeCut() -> MirrorCut {
         var cut = found
         for (index, (partitions, runs)) in completed {
@@ -95,7 +104,8 @@ package struct CutSelection {
 
     // MARK: Producers
 
-    /// Collects the producers of all partitions, and returns the topics that each producer connects.
+    /// Collects the transactional producers of all partitions. Returns, for each producer, the topics to which the
+    /// producer has written or for which it has committed group offsets.
     private mutating func connectTopics(at newest: CutAttempt) -> [ProducerID: Set<Identifier>] {
         producers = progress.mapValues(\.producers)
         for (partition, description) in history.descriptions {
@@ -129,7 +139,8 @@ package struct CutSelection {
             guard let since = description?.failingSince, now - since >= Self.unreadableGracePeriod
             else { return true }
             guard let state = states[partition.topic], state.phase != .paused else { return false }
-            // The search relies on the partition's last known producers, unless the topic is new or none are known.
+            // The partition has been unreadable for too long, so rely on its last known producers. That is not possible
+            // for a new topic, or for a topic with transactions whose producers were never known.
             let isNew = !state.hasCut && !state.isInFirstCopy
             return isNew
                 || state.hasTransactions && progress[partition] == nil
@@ -139,11 +150,13 @@ package struct CutSelection {
 
     // MARK: Groups
 
-    /// Completes the newest possible attempt for a group. Returns the obstacle if the group completes no attempt.
+    /// Computes the newest possible failover cut for a set of partitions. Returns nil on success, or the reason why the
+    /// partitions get no new cut.
     private mutating func advance(_ group: CutGroup) -> Obstacle? {
         let copying = group.topics.filter(\.state.phase.isCopying)
         guard !copying.isEmpty else { return nil }
-        // The first copy of a topic can take hours, so it must not stop the cuts that other topics already have.
+        // The initial copy of a topic can take hours, so it must not keep the other topics from getting new failover
+        // cuts.
         let hasCut = copying.contains { !$0.state.isInFirstCopy }
         let missing = group.topics.first { topic in
             let state = topic.state
@@ -161,18 +174,21 @@ package struct CutSelection {
         return complete(established, of: group)
     }
 
-    /// Completes the newest possible attempt for some topics of a group, or returns the newest attempt's obstacle.
+    /// Computes the newest possible failover cut for the topics `included`, which belong to `group`. Returns nil on
+    /// success, or the reason why the newest attempts yield no cut.
     private mutating func complete(_ included: [MirroredTopic], of group: CutGroup) -> Obstacle? {
         let members = included.flatMap(group.partitions)
         let last = members.compactMap { history.completions[$0.key]?.number }.max() ?? 0
         let offsetsPartitions = group.producers.isEmpty ? [] : offsetsPartitions(of: group)
         var obstacle: Obstacle?
-        // The consecutive attempts that the copies have reached. A cut also uses the later attempts' high watermarks.
+        // The consecutive attempts whose high watermarks have been copied. A failover cut that starts at the first of
+        // these attempts also uses the high watermarks of the later attempts.
         var window: (indexes: Range<Int>, partitions: [TopicPartition])?
         var startCount = 0
         for (index, attempt) in history.attempts.enumerated().reversed() {
             guard attempt.number > last, startCount < CutHistory.startsMax else { break }
-            // A partition that the source has created after the attempt was empty during that attempt.
+            // Ignore a partition that the source cluster created after this attempt read the high watermarks. The
+            // partition had no records at that time.
             let existing = members.filter { attempt.sourcePartitions.contains($0.name) }
             let partitions =
                 existing.map(\.name) + offsetsPartitions.filter(attempt.sourcePartitions.contains)
@@ -188,7 +204,8 @@ package struct CutSelection {
             (window, startCount) = ((indexes, partitions), startCount + 1)
             if let undecided = addCut(of: partitions, attempts: indexes, producers: group.producers)
             {
-                // Report the newest attempt that the copies have reached, instead of a later attempt that is pending.
+                // Report the undecided transaction of the newest attempt whose high watermarks have been copied. That
+                // reason replaces the report that the copies are behind a later attempt.
                 if startCount == 1 { obstacle = undecided }
                 continue
             }
@@ -205,8 +222,8 @@ package struct CutSelection {
         return obstacle
     }
 
-    /// Returns the reason why the cut that a group with transactions has computed from these attempts may include a
-    /// part of a transaction, or nil if the producers of all partitions were known.
+    /// Returns a warning if the failover cut from the attempts at `indexes` may include only a part of a transaction,
+    /// because a source partition was unreadable. Returns nil if the producers of all partitions were known.
     private func uncertainty(ofCutAt indexes: Range<Int>) -> String? {
         let last = history.attempts[indexes.upperBound - 1]
         let unread = partitionsToDescribe.first {
@@ -219,7 +236,8 @@ package struct CutSelection {
         }
     }
 
-    /// Returns the partitions of `__consumer_offsets` to which a group's producers have written.
+    /// Returns the partitions of `__consumer_offsets` to which the transactional producers in `group.producers` have
+    /// written.
     private func offsetsPartitions(of group: CutGroup) -> [TopicPartition] {
         producers.filter {
             $0.key.topic == TopicSelection.offsetsTopic
@@ -237,13 +255,14 @@ package struct CutSelection {
             case .invalid: return .invalid(partition)
             }
         }
-        // A cut cannot start below the stored cut, because the leaders forget the transactions that end there.
+        // The first high watermark must not be below the stored failover cut, because the destination's leaders forget
+        // the transactions that ended below that cut.
         return members.first { attempt.sweeps[0].highWatermarks[$0.name] ?? .none < $0.storedEnd }
             .map { .belowStoredCut($0.name) }
     }
 
-    /// Computes the cut that starts at the first of these attempts, and adds it to the result. Returns the obstacle if
-    /// the attempts' high watermarks do not determine the cut.
+    /// Computes a failover cut for `partitions` from the high watermarks of the attempts at `indexes`, and adds the cut
+    /// to the result. Returns nil on success, or the reason why these high watermarks do not determine a cut.
     private mutating func addCut(
         of partitions: [TopicPartition], attempts indexes: Range<Int>, producers: Set<ProducerID>
     ) -> Obstacle? {
@@ -256,7 +275,8 @@ package struct CutSelection {
                 return .invalid(partition)
             }
         }
-        // A transaction does not affect the cut if it ended before the attempt or begins after the last high watermark.
+        // Ignore the transactions that ended before the first attempt began, or that begin after the last high
+        // watermark. These transactions cannot affect the failover cut.
         let logs = partitions.map { partition in
             let start =
                 attempt.snapshots[partition]?.position

@@ -2,38 +2,40 @@ package import BackupCore
 package import InternalRecords
 package import Model
 
-/// The new cuts that one search has found. The destination has committed all of their records.
+/// The new failover cuts that one `CutSelection` has computed. A partition's failover cut is the offset at which a
+/// failover would end the log without splitting a transaction. The destination has committed all records below these
+/// offsets.
 package struct MirrorCut {
-    /// The partitions that have completed an attempt.
+    /// The new failover cut of each partition that has got one.
     package var partitions: [TopicPartition: MirroredTopicState.PartitionCut] = [:]
-    /// The time up to which each topic has all records of the source. A topic is missing if one of its partitions has
-    /// not completed any attempt of this coordinator.
+    /// The time up to which each topic's failover cut has all records of the source cluster. A topic is absent if the
+    /// current mirror coordinator has not computed a cut for all of the topic's partitions yet.
     package var times: [Identifier: Timestamp] = [:]
-    /// The committed offsets of the source's groups in `partitions`.
+    /// The offsets that the source cluster's consumer groups had committed in `partitions` at the failover cut.
     package var groupOffsets: [GroupPartition: GroupOffset] = [:]
     /// True if the group offsets come from `__consumer_offsets`. Offsets from the group coordinators can be older than
-    /// the cut.
+    /// the failover cut.
     package var hasExactOffsets = true
     /// True if a partition of `__consumer_offsets` could not be read, so that some groups are missing or outdated.
     package var lacksGroups = false
     /// The topics to which a transactional producer has written.
     package var transactionalTopics: Set<Identifier> = []
-    /// The topics that transactions connect to `partitions`, but that the new cuts omit.
+    /// The topics that share a transactional producer with `partitions`, but that have no new failover cut.
     package var omittedTopics: Set<Identifier> = []
-    /// The topics whose new cuts cannot be proven to include only whole transactions, with the reasons.
+    /// The topics whose new failover cuts cannot be proven to include only whole transactions, with the reasons.
     package var uncertainties: [Identifier: String] = [:]
     package var maxProducerID: Int64 = -1
-    /// The partitions in which a transaction is open at the end of the cut.
+    /// The partitions in which a transaction is open at the end of the failover cut.
     var partitionsWithOpenTransactions: Set<TopicPartition> = []
-    /// The end of the last copied data batch of each partition that has completed the newest attempt. That end can lie
-    /// beyond the cut.
+    /// The end offset of the last copied data batch, for each partition whose failover cut comes from the newest
+    /// `CutAttempt`. That offset can lie beyond the cut.
     package var dataEnds: [TopicPartition: Offset] = [:]
-    /// The attempt that each partition has completed.
+    /// The `CutAttempt` from which each partition's failover cut was computed.
     var attempts: [PartitionKey: CutHistory.Completion] = [:]
 
     package init() {}
 
-    /// Adds the cut of one partition.
+    /// Adds the failover cut of one partition.
     ///
     /// - Parameters:
     ///   - runs: The partition's transactions that the cut either includes or excludes.
@@ -45,8 +47,9 @@ package struct MirrorCut {
         let end = offsets.end
         let open = runs.filter { $0.offsets.lowerBound < end && $0.markerOffset ?? end >= end }
         if !open.isEmpty { partitionsWithOpenTransactions.insert(partition) }
-        // The log may already have the commit marker of a transaction that a failover aborts, so the last stable offset
-        // of the log does not protect consumers from that transaction.
+        // Keep `read_committed` consumers below the first transaction that a failover would abort. The log's own last
+        // stable offset is not enough, because the log may already have that transaction's commit marker beyond the
+        // failover cut.
         let firstAborted = open.filter { !included.contains($0) }.map(\.offsets.lowerBound).min()
         partitions[partition] = .init(
             logStartOffset: min(offsets.logStart, end).rawValue,

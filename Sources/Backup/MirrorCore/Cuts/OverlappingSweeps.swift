@@ -1,12 +1,13 @@
 package import Model
 
-/// The readings of one attempt whose requests overlap, and the rule that determines their order (decision 0503).
+/// The responses to overlapping requests for the source cluster's high watermarks and transaction states, and the rule
+/// that determines their order of execution (decision 0503).
 ///
-/// A *sweep* reads all high watermarks of the source. The readings between the sweeps list the producers for which no
-/// transaction marker is being written. A cut needs readings that the source has executed one after the other. If the
-/// coordinator waits for each response, two sweeps are two round trips apart, which is too coarse for a producer that
-/// commits often with transaction version 1. The coordinator therefore starts a reading every `spacing`. It then keeps
-/// only the readings whose order is proven by the times of their requests and responses.
+/// A *sweep* reads all high watermarks of the source. Between two sweeps, a further reading lists the producers for
+/// which no transaction marker is being written. A failover cut needs readings that the source has executed one after
+/// the other. If the coordinator waits for each response, two sweeps are two round trips apart, which is too coarse for
+/// a producer that commits often with transaction version 1. The coordinator therefore starts a reading every
+/// `spacing`. It then keeps only the readings whose order is proven by the times of their requests and responses.
 ///
 /// A request needs some time to reach a broker, and a response needs some time to return. The rule assumes that the
 /// sum of both times is never more than `margin` below the shortest round trip that was recently measured to any
@@ -17,7 +18,7 @@ package struct OverlappingSweeps {
         case settledProducers(Set<ProducerID>)
     }
 
-    /// The latest round trips to the source's brokers.
+    /// The most recent round-trip times to the source cluster's brokers.
     package struct RoundTrips {
         private static let samplesMax = 100
 
@@ -39,10 +40,12 @@ package struct OverlappingSweeps {
         let received: Instant
     }
 
-    /// The number of readings. Every second reading, including the first and the last, reads the high watermarks.
+    /// The number of readings in one attempt to find a failover cut. The readings alternate between the high watermarks
+    /// and the producers' transaction states. The first and the last reading are of the high watermarks.
     package static let readingCount = 9
     package static let spacing = Duration.milliseconds(25)
-    /// The shortest round trip for which overlapping readings are closer together than consecutive readings.
+    /// The minimum round-trip time at which overlapping the requests is useful. On a faster link, requests that wait
+    /// for the previous response are already close enough together.
     package static let roundTripMin = Duration.milliseconds(30)
     private static let margin = Duration.milliseconds(10)
 
@@ -56,17 +59,17 @@ package struct OverlappingSweeps {
         steps.append(Step(reading: reading, sent: sent, received: received))
     }
 
-    /// Returns true if `orderedSweeps` may rely on the assumption about the link's delay. The order needs no assumption
-    /// if each response has arrived before the next request was sent.
+    /// Returns true if the order that `orderedSweeps` returns may rely on the assumed minimum network delay. The order
+    /// needs no assumption if each response has arrived before the next request was sent.
     package func assumesLinkDelay(shortestRoundTrip: Duration) -> Bool {
         let sorted = steps.sorted { $0.sent < $1.sent }
         return shortestRoundTrip > Self.margin
             && zip(sorted, sorted.dropFirst()).contains { $0.received > $1.sent }
     }
 
-    /// Returns the readings of the high watermarks that the source has provably executed one after the other. `settled`
-    /// has the producers for which no transaction marker was being written, according to a request between the previous
-    /// returned reading and this reading.
+    /// Returns the readings of the high watermarks that the source cluster has provably executed one after the other.
+    /// `settled` has the producers for which no transaction marker was being written, according to a request between
+    /// the previous returned reading and this reading.
     package func orderedSweeps(shortestRoundTrip: Duration)
         -> [(highWatermarks: [TopicPartition: Offset], settled: Set<ProducerID>)]
     {

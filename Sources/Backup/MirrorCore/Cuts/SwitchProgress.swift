@@ -2,8 +2,8 @@ package import Metadata
 package import Model
 internal import InternalRecords
 
-/// The state machine that decides when a switch may make the source's topics read-only, and whether a cut has all
-/// records of the topics in the phase `switching`.
+/// The state machine that tracks a planned failover (`--switch`). It decides when the mirror may make the source
+/// cluster's topics read-only, and whether a failover cut has all records of the topics in the phase `switching`.
 ///
 /// The switch first waits for the transactions that were open when it began. Otherwise, one long transaction would
 /// block all producers until that transaction ends.
@@ -13,34 +13,36 @@ internal import InternalRecords
 /// therefore reach only the log end offsets that were read after the last data batch had arrived
 /// (docs/design/mirror.md).
 package struct SwitchProgress {
-    /// The time for which the source's topics must have been read-only before the last cut begins. A Kafka broker
-    /// returns a new config shortly before its logs apply that config.
+    /// The time for which the source cluster's topics must have been read-only before the mirror reads their final log
+    /// end offsets. A Kafka broker reports a new config shortly before its logs apply that config.
     private static let fenceSettlingTime = Duration.seconds(1)
-    /// The time for which a source topic that is not read-only must have received no record before the last cut.
+    /// The time without a new record after which a planned failover assumes that the producers have stopped. This time
+    /// applies if a source topic was not made read-only.
     private static let quietTime = Duration.seconds(5)
 
-    /// The time since which the topics have been *quiet*: read-only, and without a new data batch. The value is nil if
-    /// a topic that must be read-only is writable.
+    /// The time since which the source topics of the planned failover have been *quiet*: read-only, and without a new
+    /// data batch. The value is nil if a topic that must be read-only is writable.
     private var quietSince: Instant?
-    /// The end of the last data batch of each partition at the latest cut.
+    /// The end offset of the last copied data batch in each partition, at the time of the latest failover cut.
     private var dataEnds: [TopicPartition: Offset] = [:]
     /// For each partition, the lowest log end offset that the source cluster has returned since `quietSince`.
     private var sourceEnds: [TopicPartition: Offset] = [:]
 
-    /// The source's high watermark of each partition when the switch began.
+    /// The source cluster's high watermark of each partition when the planned failover (`--switch`) began.
     private var initialEnds: [TopicPartition: Offset] = [:]
     /// The partitions in which all transactions that began below `initialEnds` have ended.
     private var drainedPartitions: Set<TopicPartition> = []
 
     package init() {}
 
-    /// Returns the partitions of `topics` that may still have a transaction that was open when the switch began. The
-    /// caller must not make any topic read-only until this list is empty.
+    /// Returns the partitions of `topics` that may still have a transaction that was open when the planned failover
+    /// (`--switch`) began. The caller must not make any topic read-only until this list is empty.
     package func undrainedPartitions(of topics: [MirroredTopic]) -> [TopicPartition] {
         topics.flatMap(\.partitionNames).filter { !drainedPartitions.contains($0) }
     }
 
-    /// Records the source's high watermarks, and the last stable offsets that were read after these high watermarks.
+    /// Records the source cluster's high watermarks, and the last stable offsets that were read after these high
+    /// watermarks.
     package mutating func receive(
         highWatermarks: [TopicPartition: Offset], stableOffsets: [TopicPartition: Offset]
     ) {
@@ -61,20 +63,22 @@ package struct SwitchProgress {
         }
     }
 
-    /// Returns true if the topics have been quiet for long enough. The caller must then read the source's log end
-    /// offsets before it searches for the next cut.
+    /// Returns true if the source cluster's topics have received no data batch for long enough to finish a planned
+    /// failover. The caller must then read the source's log end offsets before it searches for the next failover cut.
     package func isQuiet(_ topics: [MirroredTopic], now: Instant) -> Bool {
         let isWritable = topics.contains(where: \.state.areProducersStopped)
         let time = isWritable ? Self.quietTime : Self.fenceSettlingTime
         return quietSince.map { now - $0 >= time } ?? false
     }
 
-    /// Records the source's log end offsets. The high watermarks would omit batches that are not replicated yet.
+    /// Records the source cluster's log end offsets. The high watermarks would omit batches that are not replicated
+    /// yet.
     package mutating func receive(logEnds: [TopicPartition: Offset]) {
         sourceEnds.merge(logEnds) { min($0, $1) }
     }
 
-    /// Returns the reason why `cut` cannot be the last cut of `topics`, or nil if the switch can finish at that cut.
+    /// Returns the reason why a planned failover (`--switch`) of `topics` cannot finish at `cut`. Returns nil if `cut`
+    /// has all records of these topics, so that the failover can finish.
     package mutating func obstacle(
         to cut: MirrorCut, of topics: [MirroredTopic], now: Instant
     ) -> String? {

@@ -5,29 +5,35 @@ package import Model
 
 /// The offsets at which a `--stop` command ends its topics, and the description of that failover (decision 0501).
 ///
-/// A topic without transactions ends at the end of its copy. A topic with transactions ends at its cut, unless the
-/// operator chooses to keep all copied records.
+/// A topic without transactions ends at the end of its copy. A topic with transactions ends at its failover cut, which
+/// splits no transaction, unless the operator chooses to keep all copied records.
 package struct FailoverPlan {
-    /// The longest period of copied records that a failover may set aside without `--exact`.
+    /// The longest time span of copied records that a failover may remove from the logs (set aside) without `--exact`.
     static let discardedPeriodMax = Duration.seconds(5)
-    /// The largest number of topics in the summary, and of partitions in the line of one producer.
+    /// The maximum number of topics in the failover's summary, and the maximum number of partitions that the summary
+    /// lists for one producer.
     private static let linesMax = 20
 
-    /// The selected topics, whose cuts are the offsets at which the failover ends the logs.
+    /// The selected topics. The state of each topic has the offsets at which the failover will end the topic's logs.
     package private(set) var topics: [MirroredTopic] = []
-    /// A partition whose leader has not reported its log, so that only the partition's cut is known.
+    /// A partition whose leader has not reported its progress, or nil if all leaders have reported. Such a partition
+    /// can keep only the records up to its stored failover cut.
     package private(set) var unreportedPartition: TopicPartition?
-    /// The topics whose leaders have seen records in the source that the copies lack, and the topics whose first copy
-    /// has begun and is not known to have reached the source's end.
+    /// The topics that are known or assumed to lack records of the source cluster. Either a leader has seen a source
+    /// offset beyond its log, or the initial copy has begun and is not known to have caught up.
     private(set) var laggingTopics: Set<TopicID> = []
-    /// A warning for each topic whose copy is older than the group offsets of another topic.
+    /// A warning for each topic whose copied records end before the time at which another topic's group offsets were
+    /// read. An application's latest output can then be missing after the failover.
     private var olderCopies: [String] = []
     private let choice: FailoverChoice
-    /// The copied offsets beyond the cut of each topic with transactions, and the period of these offsets if known.
+    /// For each topic with transactions, the number of copied offsets beyond the failover cut. `period` is the time
+    /// span in which these records were written, if that time span is known.
     private var excess: [(topic: Identifier, count: Int64, period: Duration?)] = []
-    /// For each producer, the descriptions of the logs in which the producer has records beyond the cut.
+    /// For each producer, the descriptions of the logs in which the producer has records beyond the failover cut.
     private var transactionsBeyondCut: [Int64: [String]] = [:]
 
+    /// Plans the failover of the `selected` topics.
+    ///
     /// - Parameter progress: The leaders' reports, including their transactions and timestamp spans.
     package init(
         of selected: [MirroredTopic], by planner: MirrorPlanner, choice: FailoverChoice,
@@ -46,7 +52,8 @@ package struct FailoverPlan {
         }
         for var topic in selected {
             let state = topic.state
-            // Until the truncation of a failback has finished, the log has other records than the source.
+            // Keep the stored offsets of a topic that has already failed over, or whose failback has not truncated the
+            // log yet. Before that truncation, the log has other records than the source cluster.
             if !state.phase.isDetached, state.phase != .logTruncation,
                 !state.partitions.contains(where: \.keepsOwnRecords)
             {
@@ -72,8 +79,8 @@ package struct FailoverPlan {
         }) {
             unreportedPartition = unreportedPartition ?? missing
         }
-        // A leader does not know the source's end if the topic is paused or has failed, or if the source has been
-        // unreachable since the leader's election.
+        // A leader does not know the source cluster's end if the topic is paused or has failed, or if the source has
+        // been unreachable since the leader's election.
         let isFirstCopy =
             topic.state.isInFirstCopy
             && topic.state.partitions.allSatisfy { $0.sharedEndOffset == 0 }
@@ -87,8 +94,9 @@ package struct FailoverPlan {
             recordExcess(of: topic, reports, cutTime: cutTime, now: now)
             guard choice == .keepCopied else { return }
         } else if topic.name.isRepartitionTopic {
-            // Kafka Streams writes these records again, starting from the group offsets of the cut. The copy may also
-            // have skipped records beyond the cut, because Kafka Streams deletes the records that it has processed.
+            // End a repartition topic at its failover cut. Kafka Streams writes the later records again, starting from
+            // the group offsets of the cut. The mirror may also have skipped records beyond the cut, because Kafka
+            // Streams deletes the records that it has processed.
             return
         }
         for report in reports {
@@ -98,8 +106,8 @@ package struct FailoverPlan {
             // the leader has reached it.
             let end = choice == .keepCopied ? report.logEndOffset : report.highWatermark
             guard end > cut.endOffset else { continue }
-            // The records beyond the cut may include the marker of a transaction that the cut commits. The failover
-            // must then abort that producer's next transaction instead of committing it.
+            // The records beyond the failover cut may include the marker of a transaction that the cut commits. The
+            // failover must then abort that producer's next transaction instead of committing it.
             let stillOpen = report.producers.filter {
                 (0..<cut.endOffset).contains($0.openTransactionOffset)
             }
@@ -113,8 +121,8 @@ package struct FailoverPlan {
         }
     }
 
-    /// Returns the time up to which a topic's copy has all records of the source, or nil if a leader has not measured
-    /// its lag.
+    /// Returns the time up to which a topic's copy has all records of the source cluster, or nil if a leader has not
+    /// measured its lag.
     private static func copyTime(
         of topic: MirroredTopic, _ progress: MirrorProgress, now: Timestamp
     ) -> Timestamp? {
@@ -125,7 +133,8 @@ package struct FailoverPlan {
     }
 
     /// Records a warning if a topic's copy ends before the group offsets of another topic were read. Without
-    /// transactions, the mirror cannot see whether the topic has the output of these groups.
+    /// transactions, the mirror cannot see whether the first topic holds the output of the groups that consume the
+    /// other topic.
     private mutating func compare(
         output topic: Identifier, copiedUntil copyTime: Timestamp,
         with inputs: [(name: Identifier, time: Timestamp)]
@@ -139,7 +148,8 @@ package struct FailoverPlan {
         )
     }
 
-    /// Records what an exact failover would set aside in a topic with transactions.
+    /// Records how many offsets, and which transactions, a failover with `--exact` would remove from a topic with
+    /// transactions.
     private mutating func recordExcess(
         of topic: MirroredTopic, _ reports: [ClusterMirrorReport.Partition], cutTime: Timestamp?,
         now: Timestamp

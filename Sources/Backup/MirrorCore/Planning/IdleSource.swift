@@ -3,27 +3,31 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// The state of the source at a cut that has all of its records, and the rule that decides whether that cut is still
-/// current (decision 0520).
+/// The state of an idle source cluster, recorded when a failover cut had all its records. This type decides whether
+/// that cut is still current (decision 0520).
 ///
-/// The leaders' incremental fetches show that no mirrored partition has changed, so an idle mirror needs no attempt to
-/// find a cut. Only new topics, configs and ACLs must still be polled. The intervals of these polls grow with the size
+/// The leaders' incremental fetches show that no mirrored partition has changed, so an idle mirror needs no search for
+/// a new cut. Only new topics, configs and ACLs must still be polled. The intervals of these polls grow with the size
 /// of the responses.
 package struct IdleSource {
-    /// The time between two Metadata requests for each partition of the source.
+    /// The amount by which each partition of the source cluster lengthens the interval between an idle mirror's
+    /// Metadata requests.
     private static let metadataIntervalPerPartition = Duration.milliseconds(5)
-    /// The number of mirrored topics for which the configs are read one refresh interval later.
+    /// An idle mirror delays the reading of the source cluster's configs by one refresh interval for each multiple of
+    /// this number of mirrored topics.
     private static let topicsPerRefreshInterval = 10
     private static let refreshDelayMax = Duration.seconds(55)
 
     package let topology: ClusterTopology
-    /// The time of the next request for the source's metadata.
+    /// The time of the next request for the source cluster's metadata.
     package private(set) var metadataTime = Instant.zero
     private let phases: [TopicID: MirrorPhase]
     private let partitions: Set<TopicPartition>
     private let groupOffsets: [GroupPartition: GroupOffset]
 
-    /// Returns nil unless `cut` is a proven cut of all copied partitions at the newest attempt.
+    /// Records the state of the source cluster at a failover cut. Returns nil unless the cut covers all copied
+    /// partitions at the newest high watermarks, has all group offsets, and is known to split no transaction. Also
+    /// returns nil during a planned failover.
     ///
     /// - Parameter topics: All topics of the mirror.
     package init?(at cut: MirrorCut, of topics: [MirroredTopic], in topology: ClusterTopology) {
@@ -43,8 +47,8 @@ package struct IdleSource {
     /// False if the mirror copies no partition, for example because all topics are paused.
     package var hasPartitions: Bool { !partitions.isEmpty }
 
-    /// Returns a cut that only advances the time of the stored cut, or nil if a leader has not confirmed that its
-    /// partition is unchanged in the source.
+    /// Returns an update that keeps the offsets of the stored failover cut, and only advances the cut's time. Returns
+    /// nil if a leader has not confirmed that its partition is unchanged in the source cluster.
     ///
     /// - Parameter queryTime: A time before the leaders have measured their lags.
     package func renewedCut(
@@ -73,7 +77,8 @@ package struct IdleSource {
             && report.sourceStartOffset <= cut.logStartOffset
     }
 
-    /// Returns true if the source's groups have the offsets of the cut in all mirrored partitions.
+    /// Returns true if the source cluster's groups still have the same committed offsets in all mirrored partitions as
+    /// at the stored failover cut.
     package func hasSameOffsets(as current: CutAttempt.GroupOffsets) -> Bool {
         var offsets: [GroupPartition: GroupOffset] = [:]
         switch current {
@@ -87,7 +92,7 @@ package struct IdleSource {
         return offsets.filter { partitions.contains($0.key.partition) } == groupOffsets
     }
 
-    /// Schedules the next request for the source's metadata.
+    /// Schedules the next request for the source cluster's metadata.
     ///
     /// - Parameter partitionCount: The number of all partitions in the latest response.
     package mutating func recordMetadata(

@@ -3,17 +3,18 @@ package import InternalRecords
 internal import Metadata
 package import Model
 
-/// The decisions about the ACLs that follow the source (docs/design/mirror.md).
+/// The decisions about which of the source cluster's ACLs the mirror copies or removes (docs/design/mirror.md).
 ///
 /// The applications of a topic that has failed over use this cluster, so the source's ACLs no longer control their
 /// access. The mirror removes no ACL that concerns such a topic, and creates no ACL that concerns only such topics.
 extension MirrorPlanner {
-    /// Returns the source's ACLs that the mirror copies. These are the ACLs that can match a selected topic, a selected
-    /// group or a transactional ID, and the DENY rules that restrict a copied ALLOW rule. A selected topic need not
-    /// exist yet.
+    /// Returns the source cluster's ACLs that the mirror copies. These are the ACLs that can match a selected topic, a
+    /// selected group or a transactional ID, and the DENY rules that restrict a copied ALLOW rule. A selected topic
+    /// need not exist yet.
     package func relevantAcls(among acls: [ClusterMirrorChange.Acl]) -> [ClusterMirrorChange.Acl] {
         let scopes = AclScopes(of: mirror, in: image)
-        // Among the copied ALLOW rules, only a pattern can also match a name that the mirror does not select.
+        // Only a wildcard or prefixed ALLOW rule can also grant access to a resource that the mirror does not select.
+        // The DENY rules that restrict such a rule must be copied too.
         let patterns = acls.filter { $0.isAllow && $0.isPattern && isRelevant($0, scopes) }
         return acls.filter { acl in
             isRelevant(acl, scopes)
@@ -43,10 +44,10 @@ extension MirrorPlanner {
         acls.filter { $0.binding == nil && $0.isAllow }
     }
 
-    /// Returns the change that gives the mirror these ACLs, or nil if the cluster has exactly these ACLs already. The
-    /// controller rejects the change if an ACL that may deny access has an unknown code.
+    /// Returns the metadata change that makes this cluster's copied ACLs match the source cluster's ACLs, or nil if
+    /// they already match. The controller rejects the change if an ACL that may deny access has an unknown code.
     ///
-    /// - Parameter configs: The configs of the source's topics, which show whether a topic is a failback.
+    /// - Parameter configs: The configs of the source's topics, which show whether the mirror is failing a topic back.
     package func follow(
         acls all: [ClusterMirrorChange.Acl], configs: [Identifier: SourceTopicConfigs] = [:]
     ) -> ClusterMirrorChange? {
@@ -64,7 +65,7 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Returns a warning if this cluster keeps ACLs of a mirrored topic that the source lacks.
+    /// Returns a warning if this cluster keeps ACLs of a mirrored topic that the source cluster lacks.
     package func warning(
         aboutAclsMissingFrom acls: [ClusterMirrorChange.Acl],
         configs: [Identifier: SourceTopicConfigs] = [:]
@@ -81,14 +82,15 @@ extension MirrorPlanner {
             + "remove them here with martlet acls."
     }
 
-    /// An ACL of this cluster that the source lacks.
+    /// An ACL of this cluster that the source cluster lacks.
     private struct LocalAcl {
         let id: UUID
         let rule: AclBinding
         let scope: AclScope
         /// True if this mirror has created the ACL.
         let isCopied: Bool
-        /// True if this mirror is a failback, and the source had the ACL when it failed over from this cluster.
+        /// True if the source cluster has deleted the ACL since a failover, and this mirror is the failback. The source
+        /// cluster had the ACL when it took over the topic from this cluster.
         let isRevoked: Bool
         /// True if the ACL is a DENY rule that restricts a copied ALLOW rule which this cluster keeps.
         var restrictsKeptRule = false
@@ -111,7 +113,7 @@ extension MirrorPlanner {
         image.forEachAcl { id, rule in
             guard !source.contains(rule) else { return }
             let acl = ClusterMirrorChange.Acl(rule)
-            // `acls` omits the source's irrelevant ACLs, so their absence does not prove a revocation.
+            // `acls` omits the source cluster's irrelevant ACLs, so their absence does not prove a revocation.
             let isRevoked = hashes.contains(acl.stableHash) && isRelevant(acl, scopes)
             found.append(
                 LocalAcl(
@@ -133,8 +135,10 @@ extension MirrorPlanner {
     /// finishes a failover far below the size limit of the metadata log.
     private static let aclHashesMax = 50_000
 
-    /// Returns the hashes of this cluster's ACLs that concern each of `topics` (docs/design/mirror.md). The hashes of
-    /// the topic ACLs come first, so that the limit omits the ACLs of groups and transactional IDs first.
+    /// Returns, for each of `topics`, the hashes of this cluster's ACLs that concern the topic (docs/design/mirror.md).
+    /// A failover stores these hashes, so that a later failback can recognize the ACLs that were deleted in between.
+    /// The hashes of the topic ACLs come first, so that `aclHashesMax` omits the ACLs of groups and transactional IDs
+    /// first.
     func aclHashes(of topics: [Identifier]) -> [Identifier: [Int64]] {
         guard !topics.isEmpty else { return [:] }
         typealias Entry = (acl: ClusterMirrorChange.Acl, hash: Int64)
@@ -164,7 +168,8 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Returns the hashes of the ACLs that the source had when its topics failed over from this cluster's topics.
+    /// Returns the hashes of the ACLs that the source cluster had when it took over the topics from this cluster in an
+    /// earlier failover. The result is empty unless this mirror is a failback.
     private func failoverAclHashes(in configs: [Identifier: SourceTopicConfigs]) -> Set<Int64> {
         Set(
             mirror.topics.flatMap { topic -> [Int64] in
@@ -186,8 +191,9 @@ private struct AclScope: OptionSet {
     static let unmirrored = AclScope(rawValue: 4)
 }
 
-/// The scopes of ACLs in one mirror. The ACL of a topic concerns the topics that it matches. Any other ACL concerns the
-/// topics for which its principal has an ACL in this cluster.
+/// A lookup table that determines whether an ACL concerns mirrored topics, topics that have failed over, or other
+/// topics. A topic ACL concerns the topics that it matches. Any other ACL concerns the topics for which its principal
+/// has an ACL in this cluster.
 private struct AclScopes {
     static let anyPrincipal: Identifier = "User:*"
 

@@ -3,24 +3,25 @@ internal import InternalRecords
 package import Metadata
 package import Model
 
-/// The users, quotas and groups of the source that a mirror does not copy, and that the applications would therefore
-/// lack after a failover.
+/// The users, quotas and groups of the source cluster that a mirror does not copy, and that the applications would
+/// therefore lack after a failover.
 package struct SourceClients {
-    /// The source's SCRAM credentials, or nil if the source has rejected the request.
+    /// The source cluster's SCRAM credentials, or nil if the source has rejected the request.
     package var credentials: [ScramCredentialKey]? = []
-    /// The source's quotas, or nil if the source has rejected the request.
+    /// The source cluster's quotas, or nil if the source has rejected the request.
     package var quotas: [QuotaEntity: [String: Double]]? = [:]
     /// The principals of the copied ALLOW rules, such as `User:ann`.
     package var principals: Set<Identifier> = []
     package var shareGroups: Set<Identifier> = []
-    /// The groups whose offsets the source does not let the mirror read.
+    /// The groups whose offsets the source cluster does not let the mirror read.
     package var deniedGroups: Set<Identifier> = []
     /// For each mirrored partition, the groups that have an offset there and that the mirror's properties exclude.
     fileprivate var excludedGroups: [TopicPartition: [Identifier]] = [:]
 
     package init() {}
 
-    /// Records the excluded groups that have offsets in the partitions of a new cut.
+    /// Records the groups that have committed offsets in the partitions of a new failover cut, but that the mirror's
+    /// properties exclude.
     package mutating func recordGroups(of cut: MirrorCut, settings: MirrorSettings) {
         excludedGroups = excludedGroups.filter { cut.partitions[$0.key] == nil }
         let excluded = Set(cut.groupOffsets.keys.map(\.group)).filter {
@@ -32,7 +33,8 @@ package struct SourceClients {
     }
 }
 
-/// The warnings that show before a disaster which clients would not work as usual after a failover.
+/// The warnings about clients that would not work as usual after a failover, for example because this cluster lacks
+/// their credentials or quotas.
 extension MirrorPlanner {
     package func warnings(about clients: SourceClients) -> [String] {
         let findings: [(subject: String, names: [String])] =

@@ -5,12 +5,13 @@ package import Metadata
 package import Model
 internal import TextFormats
 
-/// The changes that the operator's commands request for mirrored topics. Repeating a command changes nothing.
+/// The metadata changes for the operator's commands that pause, resume or fail over mirrored topics. Repeating a
+/// command changes nothing.
 extension MirrorPlanner {
-    /// The mirror warns of a cut that is older than its newest cut by more than this duration.
+    /// The mirror warns if a topic's failover cut is older than the mirror's newest cut by more than this duration.
     private static let cutTimeDifferenceMax = Duration.seconds(5)
-    /// The time by which the brokers extend the timeout of a switch. A tool that is still running therefore cancels the
-    /// switch first, and can print the cause of the delay.
+    /// The time that the brokers add to the timeout of a planned failover (`--switch`) before they cancel it. If the
+    /// command-line tool is still running, the tool therefore cancels first, and can print the cause of the delay.
     private static let switchGracePeriod = Duration.seconds(5)
 
     /// Returns the mirror's topics that a command selects. Throws if a name or all patterns select no topic.
@@ -40,7 +41,7 @@ extension MirrorPlanner {
         return remaining.map(\.name) == [SchemaIDs.topic] ? remaining.first : nil
     }
 
-    /// Returns the warnings of a command that stops or switches `topics`.
+    /// Returns the warnings for a `--stop` or `--switch` command that fails over `topics`.
     package func warnings(of action: ClusterMirrorAction, for topics: [MirroredTopic]) -> [String] {
         guard action == .stop || action == .switchOver else { return [] }
         let warnings = [
@@ -56,7 +57,8 @@ extension MirrorPlanner {
         ]
     }
 
-    /// Returns a warning if topics with transactions are both among `topics` and among the topics that stay mirrored.
+    /// Returns a warning if a failover of `topics` could split a transaction, because one of `topics` has transactions
+    /// and another topic with transactions stays mirrored.
     private func splitTransactions(by topics: [MirroredTopic]) -> String? {
         let ids = Set(topics.map(\.id))
         let transactional = mirror.topics.filter {
@@ -70,8 +72,9 @@ extension MirrorPlanner {
             + "and a selected topic can be incomplete."
     }
 
-    /// Throws if a `--switch` command selects a topic of the source that the mirror should copy but does not have, or
-    /// if a failback has left a topic behind in this cluster.
+    /// Throws if a planned failover (`--switch`) would be incomplete. That is the case if the command selects a source
+    /// topic that the mirror should copy but does not have. It is also the case if a failback has found a selected
+    /// topic that only this cluster has.
     package func checkSwitch(_ command: ClusterMirrorCommand, sourceTopics: [Identifier])
         throws(MirrorError)
     {
@@ -85,8 +88,8 @@ extension MirrorPlanner {
                 + "--describe shows the cause. Correct the cause, or exclude the topic.")
     }
 
-    /// Returns the lines that show how the operator can make the source's topics writable again, if the mirror loses
-    /// its connection to the source during a switch.
+    /// Returns the lines that show how the operator can make the source cluster's topics writable again, if the mirror
+    /// loses its connection to the source during a planned failover (`--switch`).
     ///
     /// - Parameter fenced: The configs of the source's topics that the switch makes read-only.
     package func unfencingInstructions(for fenced: [Identifier: SourceTopicConfigs]) -> [String] {
@@ -110,7 +113,8 @@ extension MirrorPlanner {
         ] + commands
     }
 
-    /// Returns a warning if the `--topics` of a finished switch match a topic of the source that was never mirrored.
+    /// Returns a warning if the `--topics` of a finished planned failover (`--switch`) match a topic of the source
+    /// cluster that was never mirrored.
     package func warning(afterSwitch command: ClusterMirrorCommand, sourceTopics: [Identifier])
         throws(MirrorError) -> String?
     {
@@ -121,12 +125,13 @@ extension MirrorPlanner {
             .min().map { "The source also has topic \($0), which is not mirrored and stays there." }
     }
 
-    /// Returns true if the mirror has taken a cut of other topics while a topic was still in its first copy.
+    /// Returns true if a topic is still in its initial copy, and other topics have got a failover cut since that copy
+    /// began.
     private func isLeftBehindInFirstCopy(_ state: MirroredTopicState) -> Bool {
         state.isInFirstCopy && mirror.cutTime ?? .none > mirror.cutTime(of: state)
     }
 
-    /// Returns a warning if the cuts of other topics have advanced without one of `topics`.
+    /// Returns a warning if the failover cuts of other topics have advanced without one of `topics`.
     func omission(among topics: [MirroredTopic]) -> String? {
         let omitted = topics.filter {
             !$0.state.phase.isDetached && ($0.state.isOmitted || isLeftBehindInFirstCopy($0.state))
@@ -138,8 +143,9 @@ extension MirrorPlanner {
             + "failover, a transaction that spans an omitted topic and another topic can be incomplete."
     }
 
-    /// Returns a warning if one of `topics` has a much older cut than the mirror's newest cut. The mirror cannot see
-    /// that a topic holds the output of an application unless the application uses transactions.
+    /// Returns a warning if one of `topics` has a much older failover cut than the mirror's newest cut. That topic may
+    /// lack an application's output for input that counts as consumed. The mirror can detect such a dependency only if
+    /// the application uses transactions.
     package func olderCut(among topics: [MirroredTopic]) -> String? {
         let times = topics.filter { !$0.state.phase.isDetached && $0.state.hasCut }
             .map { (topic: $0.name, time: mirror.cutTime(of: $0.state)) }
@@ -168,14 +174,16 @@ extension MirrorPlanner {
                 "The topic has failed over at an older cut than the topics to which transactions connect it. "
                 + "The transactions after that cut can be incomplete."
         }
-        // A command that selects only failed topics asks for their state at the time of the failure.
+        // A failed topic makes the failover incomplete only if the command also selects a topic that is still being
+        // copied. If the command selects only failed topics, the operator expects their state at the time of the
+        // failure.
         guard state.phase == .failed, plan.topics.contains(where: \.state.phase.isCopying) else {
             return ""
         }
         return "The mirror had stopped copying the topic before the failover. \(state.failure)"
     }
 
-    /// Returns the distinct reasons why the mirror cannot verify the consistency of the cuts of `topics`.
+    /// Returns the distinct reasons why the failover cuts of `topics` may contain only a part of a transaction.
     package func uncertainties(of topics: [MirroredTopic]) -> [String] {
         let reasons = topics.flatMap { topic -> [String] in
             guard let upstream = topic.state.upstreamClusterIDs.first, topic.state.hasTransactions,
@@ -197,7 +205,8 @@ extension MirrorPlanner {
     {
         let changes = plan.topics.filter { !$0.state.phase.isDetached }.map { topic in
             var stopping = topic
-            // The negative cut time marks a topic that keeps no record of its first copy. See `hasFailedOverUncopied`.
+            // A negative `cutTimeMs` records that the topic fails over during its initial copy, and keeps no copied
+            // record. See `hasFailedOverUncopied`.
             if topic.state.isInFirstCopy,
                 topic.state.partitions.allSatisfy({ $0.endOffset == 0 && $0.sharedEndOffset == 0 })
             {
@@ -214,10 +223,10 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Returns the change for a command that pauses, resumes or switches `topics`.
+    /// Returns the metadata change for a `--pause`, `--resume` or `--switch` command on `topics`.
     ///
-    /// - Parameter fenced: The configs of the source's topics that a switch makes read-only. For any other topic, the
-    ///   switch waits until the topic's producers have stopped.
+    /// - Parameter fenced: The configs of the source cluster's topics that a switch makes read-only. For any other
+    ///   topic, the switch waits until the topic's producers have stopped.
     /// - Parameter deadline: The time at which a switch times out.
     package func change(
         _ topics: [MirroredTopic], by action: ClusterMirrorAction,
@@ -234,7 +243,8 @@ extension MirrorPlanner {
                     "The command does not apply to topic \(topic.name), which is in the state "
                         + "\(phase.name). \(topic.state.failure)")
             }
-            // Repeating a switch replaces its deadline.
+            // Skip a topic that is already in the requested phase. A repeated `--switch` is the exception, because it
+            // replaces the deadline.
             guard next != phase || next == .switching else { continue }
             if next == .switching { topic.state.switchDeadlineMs = deadline.rawValue }
             if next == .switching, phase != .switching {
@@ -248,8 +258,9 @@ extension MirrorPlanner {
         return change(changes)
     }
 
-    /// Returns the change that cancels the switches that have timed out, or nil if no switch has timed out. The
-    /// coordinator then makes the source's topics writable again, even if the operator's tool is no longer running.
+    /// Returns the change that cancels the planned failovers (`--switch`) that have timed out, or nil if none has timed
+    /// out. The coordinator then makes the source cluster's topics writable again, even if the operator's tool is no
+    /// longer running.
     package func cancelExpiredSwitches(now: Timestamp) -> ClusterMirrorChange? {
         let expired = mirror.topics.filter {
             $0.state.phase == .switching

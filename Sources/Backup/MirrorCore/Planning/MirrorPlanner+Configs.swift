@@ -3,14 +3,15 @@ package import InternalRecords
 internal import Metadata
 package import Model
 
-/// The decisions about the topic configs that follow the source (docs/design/mirror.md).
+/// The decisions about which topic configs the mirror copies from the source cluster (docs/design/mirror.md).
 extension MirrorPlanner {
     /// The configs that determine which records compaction may remove.
     package static let compactionConfigs = [
         "cleanup.policy", "delete.retention.ms", "min.compaction.lag.ms",
     ]
 
-    /// Returns the changes that give a topic the source's configs, and the names of the configs that Martlet rejects.
+    /// Returns the changes that give a topic the source cluster's configs, and the names of the configs that Martlet
+    /// rejects.
     ///
     /// A config that the source's topic only inherits is also set if this cluster has another default.
     package func configChanges(of topic: Identifier, to source: SourceTopicConfigs)
@@ -38,9 +39,9 @@ extension MirrorPlanner {
         return inherited.setting.kind.canonical(value) != inherited.value
     }
 
-    /// Returns the compacted topics in `cut`, which is a change that `store` has returned. The cut allows the
-    /// compaction of further records, so the source's `compactionConfigs` of these topics must be read after the cut's
-    /// last sweep.
+    /// Returns the compacted topics in `cut`, which is a metadata change that stores new failover cuts. A new cut
+    /// allows this cluster to compact further records. The caller must therefore read the source cluster's
+    /// `compactionConfigs` of these topics after the cut's high watermarks were read.
     package func compactedTopics(in cut: ClusterMirrorChange) -> [Identifier] {
         cut.topics.map(\.name).filter { name in
             let overrides = image.dictionary(of: ConfigResource(.topic, name))
@@ -50,8 +51,9 @@ extension MirrorPlanner {
         }
     }
 
-    /// Adds the source's configs to a change that `store` has returned. This cluster could otherwise compact a record
-    /// of the cut under a policy that the source had already replaced when the record was written.
+    /// Adds the source cluster's topic configs to a metadata change that stores new failover cuts. Without these
+    /// configs, this cluster could compact a record under a policy that the source had already replaced when the record
+    /// was written.
     package func cut(
         _ cut: ClusterMirrorChange, applying configs: [Identifier: SourceTopicConfigs]
     ) -> ClusterMirrorChange {

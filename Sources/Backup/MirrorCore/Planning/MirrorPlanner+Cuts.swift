@@ -4,11 +4,12 @@ package import InternalRecords
 package import Metadata
 package import Model
 
-/// The decisions that store the cuts, and that advance the log start offsets while no cut can be taken
-/// (docs/design/mirror.md and decision 0501).
+/// The decisions that store new failover cuts in the cluster metadata, and that advance the log start offsets while no
+/// new cut can be found (docs/design/mirror.md and decision 0501).
 extension MirrorPlanner {
-    /// Returns true if a change from `store` must be written to the metadata log. The time of an unchanged cut is
-    /// stored only once a minute, so that an idle mirror does not fill that log.
+    /// Returns true if a change from `store(_:finishesSwitch:)` must be written to the metadata log. If only the time
+    /// of the failover cut has changed, that time is stored once a minute, so that an idle mirror does not fill the
+    /// metadata log.
     package func isWorthStoring(_ change: ClusterMirrorChange) -> Bool {
         guard change.topics.isEmpty else { return true }
         guard change.cutTimeMs >= 0 else { return false }
@@ -16,7 +17,8 @@ extension MirrorPlanner {
             || Timestamp(change.cutTimeMs) - (mirror.cutTime ?? Timestamp(0)) >= .seconds(60)
     }
 
-    /// Returns the change that stores new cuts. The partitions that `cut` lacks keep their cuts and group offsets.
+    /// Returns the change that stores new failover cuts. The partitions that `cut` lacks keep their cuts and group
+    /// offsets.
     ///
     /// - Parameter finishesSwitch: True if the topics in the phase `switching` fail over at this cut.
     package func store(_ cut: MirrorCut, finishesSwitch: Bool) -> ClusterMirrorChange {
@@ -34,7 +36,8 @@ extension MirrorPlanner {
                 (state.hasCut, state.isInCut) = (true, time == newest)
                 if finishesSwitch, state.phase == .switching {
                     (state.phase, state.isInCut, state.wasSwitched) = (.stopping, false, true)
-                    // The last cut of a switch has all records, so it cannot split a transaction.
+                    // The final failover cut of a planned failover has all records of the source cluster, so it cannot
+                    // split a transaction.
                     state.uncertainty = ""
                     detached.append(topic)
                 }
@@ -56,7 +59,7 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Returns a topic's state with the new cuts of its partitions.
+    /// Returns a topic's state with the new failover cuts of its partitions.
     private func state(of topic: MirroredTopic, after cut: MirrorCut) -> MirroredTopicState {
         var state = topic.state
         for (index, partition) in topic.partitionNames.enumerated() {
@@ -77,7 +80,7 @@ extension MirrorPlanner {
         return state
     }
 
-    /// Returns the group offsets of one topic after a cut.
+    /// Returns the stored group offsets of one topic, updated with the offsets of a new failover cut.
     ///
     /// Each new offset is clamped to the range from the cut's log start offset to the cut's end offset. The lower bound
     /// is needed because an application may have deleted records after an offset commit that the cut does not include.
@@ -109,7 +112,8 @@ extension MirrorPlanner {
             })
     }
 
-    /// Returns the message that explains why a topic that is not being copied stops the cuts of other topics.
+    /// Returns the message that explains why a topic that is not being copied keeps other topics from getting new
+    /// failover cuts.
     package static func explanation(ofNotCopied topic: MirroredTopic) -> String {
         let state = topic.state
         let cause =
@@ -121,8 +125,9 @@ extension MirrorPlanner {
         return "\(cause) To continue without that topic, \(remedy)."
     }
 
-    /// Returns the change that moves the log start offsets of the stored cut toward those of the source, or nil if no
-    /// offset can move. Without this change, a full disk would prevent the cuts that free its space.
+    /// Returns the metadata change that advances this cluster's log start offsets toward the source cluster's log start
+    /// offsets, or nil if no offset can advance. Usually each new failover cut advances these offsets. A full disk
+    /// prevents new cuts, so this change is then needed to free disk space.
     ///
     /// A failover returns to the stored cut, so the log keeps the records that a group has consumed since that cut.
     ///
@@ -145,7 +150,8 @@ extension MirrorPlanner {
                 }
             }
             for (index, partition) in topic.partitionNames.enumerated() {
-                // If the source has deleted records that were not copied, the topic fails and keeps its records.
+                // Do not advance the log start offset if the source cluster has deleted records that were not copied.
+                // The topic then enters the phase `failed`, and must keep its records.
                 guard let start = starts[partition]?.rawValue,
                     start <= progress[topic.id, index]?.logEndOffset ?? -1
                 else { continue }

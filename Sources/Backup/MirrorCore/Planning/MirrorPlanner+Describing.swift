@@ -4,7 +4,8 @@ package import Model
 internal import TextFormats
 
 extension MirrorPlanner {
-    /// The age at which a cut is reported as a problem. If three cut intervals are longer, that time applies instead.
+    /// The age at which a failover cut is reported as a problem. If three times `mirror.cut.interval.ms` is longer,
+    /// that time applies instead.
     private static let cutAgeMax = Duration.seconds(10)
     /// The largest number of problems, and of warnings, in the description of a mirror.
     private static let messagesMax = 50
@@ -15,12 +16,14 @@ extension MirrorPlanner {
             && mirror.topics.allSatisfy { $0.state.phase == .stopped }
     }
 
-    /// Returns the description of the mirror. The description contains no property except `bootstrap.servers`.
+    /// Returns the description of the mirror. Of the mirror's properties, the description contains only
+    /// `bootstrap.servers`.
     ///
     /// - Parameters:
-    ///   - localTime: The current time. It is used only if the coordinator, whose clock dates the cuts, has not
-    ///     reported its own time.
-    ///   - listsFailures: False to omit the failed topics from the problems. Each topic still has its failure.
+    ///   - localTime: The current time. It is used only if the mirror's coordinator has not reported its own time. The
+    ///     times of the failover cuts come from the coordinator's clock.
+    ///   - listsFailures: False to omit the failed topics from the problems. The description of each topic still
+    ///     includes its failure.
     package func describe(
         _ progress: MirrorProgress, localTime: Timestamp, listsFailures: Bool = true
     )
@@ -67,7 +70,7 @@ extension MirrorPlanner {
         return result
     }
 
-    /// The reasons why a failover may not be exact.
+    /// The reasons why a failover could split a transaction, or could lose an application's output.
     private var consistencyWarnings: [String] {
         let active = mirror.topics.filter { !$0.state.phase.isDetached }
         let chained = active.compactMap { topic in
@@ -110,7 +113,8 @@ extension MirrorPlanner {
             if let partition = described.partitions.first(where: { !$0.problem.isEmpty }) {
                 return ["Partition \(topic.name)-\(partition.index): \(partition.problem)"]
             }
-            // The age of the mirror's newest cut does not cover a topic that has an older cut, or no cut.
+            // Check the topic's own failover cut. The check of the mirror's newest cut does not cover a topic that has
+            // an older cut, or no cut.
             let state = topic.state
             guard !state.isInCut, state.phase != .stopping,
                 isOverdue(mirror.cutTime(of: state), at: now)

@@ -4,14 +4,15 @@ package import InternalRecords
 internal import Metadata
 package import Model
 
-/// The decisions that add topics to a mirror, which include a failback and the resumption after a drill.
+/// The decisions that add topics to a mirror. These decisions also cover a failback, and the restart of a mirror after
+/// a test failover.
 extension MirrorPlanner {
     /// A source topic that the mirror is about to copy, with its metadata and configs.
     package struct Candidate {
         package let name: Identifier
         let topic: SourceTopic
         let configs: SourceTopicConfigs
-        /// The source's high watermarks, which are needed only if this cluster already has the topic.
+        /// The source cluster's high watermarks, which are needed only if this cluster already has the topic.
         let logEnds: [Int64]
 
         package init(
@@ -22,17 +23,19 @@ extension MirrorPlanner {
         }
     }
 
-    /// The change of a `--start` command, and its description.
+    /// The metadata change for a `--start` command, and the messages that describe the change to the operator.
     package struct StartPlan {
         package var change = ClusterMirrorChange()
-        /// For each topic that changes its direction, a line about the writes of both sites and about the groups.
+        /// One line for each topic that has failed over earlier and is now mirrored again. The line states how many
+        /// offsets each cluster has written since the failover, and which groups' offsets can change.
         package var summary: [String] = []
         /// The reason why the command needs the operator's consent, or nil if the command may proceed.
         package var rejection: String?
         package var warnings: [String] = []
     }
 
-    /// The largest number of unprotected topics that the mirror's definition stores.
+    /// The maximum number of topic names that the mirror's definition stores for topics that are selected but cannot be
+    /// copied.
     private static let unprotectedTopicsMax = 100
     /// The largest number of groups or topics that a message lists.
     static let listedNamesMax = 10
@@ -49,8 +52,8 @@ extension MirrorPlanner {
         return true
     }
 
-    /// Returns the source's topics that a `--start` command selects. Throws if the command names a missing topic. The
-    /// topic of the schema registry may be missing, because the first registry creates it.
+    /// Returns the source cluster's topics that a `--start` command selects. Throws if the command names a missing
+    /// topic. The topic of the schema registry may be missing, because the first registry creates it.
     package func topics(toStartFor command: ClusterMirrorCommand, among names: [Identifier])
         throws(MirrorError) -> [Identifier]
     {
@@ -77,7 +80,7 @@ extension MirrorPlanner {
     /// Plans the change that starts to mirror topics, and that adds the command's patterns to the mirror.
     ///
     /// - Parameters:
-    ///   - sourceTopics: The names of all topics of the source.
+    ///   - sourceTopics: The names of all topics of the source cluster.
     ///   - progress: The log end offsets and the groups of the destination's topics that have the candidates' names.
     ///   - defaultReplicationFactor: The destination's `default.replication.factor`.
     package func start(
@@ -103,7 +106,8 @@ extension MirrorPlanner {
                         + "source. To move the topic back, start a mirror of this cluster in the other "
                         + "cluster, and switch that mirror.")
             case .adoptIfEmpty:
-                // Check for a cycle through a third cluster first, because the topic must not be deleted in that case.
+                // Check for a mirroring cycle through a third cluster first. The error for a topic that is not empty
+                // advises deleting the topic, which would be wrong in a cycle.
                 try checkCycle(candidate)
                 try checkIsEmpty(existing, progress)
                 state.beginAdoption()
@@ -158,12 +162,12 @@ extension MirrorPlanner {
         return definition
     }
 
-    /// Returns the change that adds a topic which the mirror's patterns select. The change creates the topic, or adopts
-    /// an empty topic of the same name.
+    /// Returns the metadata change that starts to mirror a source topic which the mirror's patterns select. The change
+    /// creates the topic in this cluster, or uses an existing empty topic of the same name.
     ///
-    /// - Parameter isNew: True if the source has created the topic after the newest cut. The topic was then empty at
-    ///   that cut, so it is part of that cut, and no later cut may omit it. A running application may already have
-    ///   written to the topic in a transaction.
+    /// - Parameter isNew: True if the source cluster has created the topic after the newest failover cut. The topic was
+    ///   then empty at that cut, so it is part of that cut, and no later cut may omit it. A running application may
+    ///   already have written to the topic in a transaction.
     package func discover(
         _ candidate: Candidate, isNew: Bool = true, progress: MirrorProgress,
         defaultReplicationFactor: Int, now: Timestamp
@@ -180,8 +184,8 @@ extension MirrorPlanner {
         return change([try adopt(existing, as: candidate, state)])
     }
 
-    /// Returns the source's topics that the mirror's patterns select, and that no mirror of this cluster copies or has
-    /// failed over.
+    /// Returns the source topics that the mirror's patterns select but that are not mirrored yet. The result omits a
+    /// topic that another mirror of this cluster copies or has failed over.
     package func missingTopics(among source: [Identifier: SourceTopic]) -> [Identifier] {
         Set(source.keys).subtracting(mirror.topics.map(\.name)).filter { name in
             guard settings.selects(topic: name) else { return false }
@@ -191,14 +195,15 @@ extension MirrorPlanner {
         }.sorted()
     }
 
-    /// The source's topics that the mirror's patterns select but that the mirror cannot copy.
+    /// The source cluster's topics that the mirror's patterns select but that the mirror cannot copy.
     package var unprotectedTopics: [Identifier] {
         let mirrored = Set(mirror.topics.map(\.name))
         return mirror.definition.unprotectedTopics.filter { !mirrored.contains($0) }
     }
 
-    /// Returns the change that stores the names of the unprotected topics, or nil if the names are stored already. A
-    /// failover reports these topics, and cannot read their names from the source.
+    /// Returns the metadata change that stores the names of the selected topics that the mirror cannot copy, or nil if
+    /// these names are stored already. A failover must report these topics, even if the source cluster is unreachable
+    /// by then.
     package func record(unprotected names: [Identifier]) -> ClusterMirrorChange? {
         var definition = mirror.definition
         definition.unprotectedTopics = Array(names.prefix(Self.unprotectedTopicsMax))
@@ -283,7 +288,8 @@ extension MirrorPlanner {
     {
         try checkOwner(of: topic)
         let state = image.mirroredTopic(topic.id)?.state
-        // A topic of this mirror stays as it is, even if its leaders are offline or the source has recreated it.
+        // A topic that this mirror already copies needs no change, even if its leaders are offline or the source
+        // cluster has recreated the topic.
         guard state?.phase ?? .stopped == .stopped else { return .mirroring(source: .remote) }
         return TopicOwnership(
             local: .init(
@@ -296,11 +302,13 @@ extension MirrorPlanner {
                 isFenced: candidate.configs.isFenced))
     }
 
-    /// The topics that have failed over to this cluster, and that the former source may have changed since.
+    /// The topics that have failed over to this cluster, and that their former source cluster has written to or can
+    /// still write to.
     package struct FormerSourceTopics: Equatable {
-        /// The topics whose former source has records beyond the cut.
+        /// The topics in which the former source cluster has records beyond the offsets of the failover.
         package var diverged: [Identifier] = []
-        /// The topics whose former source accepts writes, but has no record beyond the cut.
+        /// The topics for which the former source cluster accepts writes, but has no record beyond the offsets of the
+        /// failover.
         package var writable: [Identifier] = []
 
         package init() {}
@@ -308,7 +316,8 @@ extension MirrorPlanner {
 
     /// Compares the topics that have failed over with their former source. Throws if a leader has not reported.
     ///
-    /// - Parameter knownDiverged: The topics that remain diverged although the candidates show no later record.
+    /// - Parameter knownDiverged: The topics that were found to have diverged earlier. These topics are reported as
+    ///   diverged even if `candidates` shows no record beyond the failover.
     package func compare(
         withFormerSource candidates: [Candidate], _ progress: MirrorProgress,
         knownDiverged: [Identifier]
@@ -321,7 +330,8 @@ extension MirrorPlanner {
                 result.diverged.append(candidate.name)
             case .failedOver where knownDiverged.contains(candidate.name):
                 result.diverged.append(candidate.name)
-            // After a later failover in the opposite direction, the other cluster's mirror makes the comparison.
+            // Report only a topic that has failed over to this cluster. After a later failover in the opposite
+            // direction, the other cluster's mirror reports the topic.
             case .failedOver(let failover)
             where failover.promoted == .local && !candidate.configs.isFenced:
                 result.writable.append(candidate.name)
@@ -331,7 +341,8 @@ extension MirrorPlanner {
         return result
     }
 
-    /// Prepares the state in which the leaders verify the records that both sites have shared since `failover`.
+    /// Puts a topic that has failed over earlier into the phase `logAlignment`. In that phase, the leaders verify that
+    /// both clusters have the same records up to the offsets of `failover`.
     private func align(
         _ state: inout MirroredTopicState, of name: Identifier,
         after failover: TopicOwnership.Failover, now: Timestamp
@@ -345,12 +356,15 @@ extension MirrorPlanner {
         }
         let unlimited = MirroredTopicState.PartitionCut.unlimited
         (state.phase, state.cutTimeMs) = (.logAlignment, max(origin.cutTimeMs, 0))
-        // The former source of a switch has no divergent output, so its group offsets remain valid.
+        // Record the time of the failback, so that the group offsets which this cluster committed before that time can
+        // be moved back. That is unnecessary for the former source of a planned failover, because that cluster has
+        // written nothing that the other cluster lacks.
         if failover.promoted == .local || !origin.wasSwitched {
             state.failbackTimeMs = now.rawValue
         }
         for index in state.partitions.indices {
-            // Kafka Streams may have deleted records of a repartition topic that the source has not processed yet.
+            // Copy a repartition topic again from its start. Kafka Streams may have deleted records in this cluster
+            // that the application in the source cluster has not processed yet.
             let isShared = index < origin.partitions.count && !name.isRepartitionTopic
             state.partitions[index] = .init(
                 endOffset: unlimited, stableOffset: unlimited,
@@ -397,7 +411,8 @@ extension MirrorPlanner {
                     + "but has \(candidate.topic.partitionCount) in the source. Add the missing partitions in "
                     + "the source, or delete \(name) and its records in this cluster.")
         }
-        // A switch may have made this topic read-only. The other configs follow once the shared records are verified.
+        // Copy only the configs with which a planned failover (`--switch`) may have made this topic read-only. The
+        // other configs are copied after the leaders have verified the records that both clusters share.
         let unfencing = configChanges(of: name, to: candidate.configs).changes.filter {
             SwitchFence.configNames.contains($0.name)
         }
@@ -426,7 +441,8 @@ extension MirrorPlanner {
         }.compactMap { image.topic(named: $0) }
     }
 
-    /// The leftover topics of a failback that still exist, and that the operator has not excluded.
+    /// The topics that a failback has selected although only this cluster has them. The list omits the topics that the
+    /// operator has since deleted or excluded.
     package var leftoverTopics: [Identifier] {
         let mirrored = Set(mirror.topics.map(\.id))
         return mirror.definition.leftoverTopicIDs.map { TopicID($0) }.filter {
@@ -443,21 +459,23 @@ extension MirrorPlanner {
 }
 
 extension MirroredTopicState {
-    /// Makes an existing topic, which was empty when the mirror checked it, start with an alignment. The topic is
-    /// read-only during the alignment, so the leaders detect a record that has arrived after the check.
+    /// Prepares the state for mirroring into an existing topic that was empty when the mirror checked it. The topic
+    /// starts in the phase `logAlignment`, in which it is read-only. The leaders can then detect any record that has
+    /// arrived after the check.
     fileprivate mutating func beginAdoption() {
         let unlimited = PartitionCut.unlimited
         phase = .logAlignment
         partitions = partitions.map { _ in .init(endOffset: unlimited, stableOffset: unlimited) }
     }
 
-    /// True if the alignment of an adopted topic has not finished.
+    /// True if the mirror is taking over an existing empty topic, and the leaders have not confirmed yet that the topic
+    /// is still empty.
     var isBeingAdopted: Bool {
         failbackTimeMs < 0
             && partitions.allSatisfy { $0.keepsOwnRecords && $0.ownRecordsOffset == 0 }
     }
 
-    /// True if the topic has failed over during its first copy, and therefore shares no record with its source.
+    /// True if the topic has failed over during its initial copy, and has therefore kept no record of its source.
     fileprivate var hasFailedOverUncopied: Bool {
         phase == .stopped && cutTimeMs < 0 && partitions.allSatisfy { $0.endOffset == 0 }
     }

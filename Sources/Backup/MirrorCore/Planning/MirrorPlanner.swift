@@ -5,14 +5,14 @@ package import InternalRecords
 package import Metadata
 package import Model
 
-/// The decisions that change a mirror. Each method derives a `ClusterMirrorChange` from one metadata image and from
-/// observations of the source or of the destination's leaders. The controller rejects the change if the mirror has
+/// The decisions that change a mirror. Each method derives a `ClusterMirrorChange` from one metadata image and from the
+/// responses of the source cluster or of the destination's leaders. The controller rejects the change if the mirror has
 /// changed since that image.
 package struct MirrorPlanner {
     typealias TopicChange = ClusterMirrorChange.TopicChange
 
-    /// If a leader epoch of the destination is less than `epochMarginMin` above the source's highest epoch, the mirror
-    /// raises it to `epochMargin` above the source's highest epoch.
+    /// If a leader epoch of the destination is less than `epochMarginMin` above the source cluster's highest epoch, the
+    /// mirror raises it to `epochMargin` above the source's highest epoch.
     static let epochMarginMin: Int64 = 10
     static let epochMargin: Int64 = 100
 
@@ -32,8 +32,9 @@ package struct MirrorPlanner {
         (self.clusterID, self.broker) = (clusterID, broker)
     }
 
-    /// Returns a change of the mirror's topics. The change also removes the patterns of the included topics if it
-    /// detaches the last topic, so that a source that returns after a failover adds no topics.
+    /// Returns a `ClusterMirrorChange` with the changes in `topics`. `detached` lists the topics whose failover begins
+    /// with this change. If no mirrored topic remains, the change also clears the mirror's topic patterns, so that the
+    /// mirror adds no topics when the source cluster comes back.
     func change(_ topics: [TopicChange], detaching detached: [MirroredTopic] = [])
         -> ClusterMirrorChange
     {
@@ -51,11 +52,13 @@ package struct MirrorPlanner {
         return change
     }
 
-    /// Returns the change of a topic to another phase. A topic that no longer copies keeps the time of its last cut.
+    /// Returns the metadata change that moves a topic to another phase. A topic that is no longer copied keeps the time
+    /// of its last failover cut.
     func change(_ topic: MirroredTopic, to phase: MirrorPhase, failure: String = "") -> TopicChange
     {
         var state = topic.state
-        // An adopted topic that belongs to the newest cut stays in that cut while it is aligned.
+        // A topic that is no longer copied drops out of the mirror's newest failover cut. The phase `logTruncation` is
+        // exempt, because an existing empty topic passes through that phase before the mirror copies it.
         if !phase.isCopying, phase != .logTruncation {
             (state.cutTimeMs, state.isInCut) = (mirror.cutTime(of: state).rawValue, false)
         }
@@ -66,7 +69,7 @@ package struct MirrorPlanner {
     // MARK: Progress of the destination
 
     /// Returns the change that moves topics to their next phase once their leaders are ready, or nil if no topic is
-    /// ready. These steps do not need the source.
+    /// ready. These steps do not need the source cluster.
     package func advance(_ progress: MirrorProgress) -> ClusterMirrorChange? {
         let ready = mirror.topics.filter { advance($0, progress) != nil }
         let hashes = aclHashes(of: ready.filter { $0.state.phase == .stopping }.map(\.name))
@@ -78,8 +81,9 @@ package struct MirrorPlanner {
         return changes.isEmpty ? nil : change(cancellingSwitchAfterFailure(changes))
     }
 
-    /// Returns `changes`, and cancels the switch of all topics if one of the changes fails a topic of that switch.
-    /// Otherwise the failed topic would stay in the source, while the other topics would move to this cluster.
+    /// Returns `changes`, extended to cancel the whole planned failover (`--switch`) if one of its topics enters the
+    /// phase `failed`. Otherwise the failed topic would stay in the source cluster, while the other topics would move
+    /// to this cluster.
     private func cancellingSwitchAfterFailure(_ changes: [TopicChange]) -> [TopicChange] {
         let failed = Set(
             changes.filter { MirroredTopicState(configValues: [$0.state.base64])?.phase == .failed }
@@ -109,7 +113,8 @@ package struct MirrorPlanner {
         case .logAlignment where reports.allSatisfy({ $0.sharedEndOffset >= 0 }):
             for index in indexes {
                 topic.state.partitions[index].endOffset = reports[index].sharedEndOffset
-                // The shared records can end inside a transaction, so no record is stable until the first cut.
+                // The records that both clusters share can end inside a transaction. `read_committed` consumers must
+                // therefore read no record until the topic has its first failover cut.
                 topic.state.partitions[index].stableOffset = 0
             }
             return change(topic, to: .logTruncation)
@@ -124,7 +129,8 @@ package struct MirrorPlanner {
         }
     }
 
-    /// Returns the groups of a topic in the phase `stopping` whose offsets have not been committed yet.
+    /// Returns the groups whose copied offsets this cluster's group coordinators have not committed yet, for a topic
+    /// that is failing over (phase `stopping`).
     package func unfinishedGroups(of topic: MirroredTopic, _ progress: MirrorProgress)
         -> [Identifier]
     {
@@ -138,13 +144,15 @@ package struct MirrorPlanner {
         }
     }
 
-    /// Returns true if all group coordinators have moved back the offsets that point into removed records.
+    /// Returns true if all group coordinators have moved back the committed offsets that pointed beyond the truncated
+    /// logs.
     private func areAllOffsetsLowered(_ progress: MirrorProgress) -> Bool {
         let count = image.topic(named: TopicSelection.offsetsTopic)?.partitionCount ?? 0
         return finishedOffsetsPartitions(progress).isSuperset(of: 0..<Int32(count))
     }
 
-    /// Returns true if all share coordinators have discarded the delivery state of the removed records.
+    /// Returns true if all share coordinators have discarded the delivery state of the records that the mirror has
+    /// truncated.
     package func isShareStateTruncated(_ progress: MirrorProgress) -> Bool {
         let count = image.topic(named: TopicSelection.shareStateTopic)?.partitionCount ?? 0
         let finished = progress.reports.filter { $0.revision >= mirror.revision }
@@ -153,20 +161,22 @@ package struct MirrorPlanner {
     }
 
     private func finishedOffsetsPartitions(_ progress: MirrorProgress) -> Set<Int32> {
-        // A broker with an earlier revision may not know the topic's phase.
+        // Ignore the reports of brokers that have an older revision of the mirror's metadata, because these brokers may
+        // not know the topic's current phase.
         Set(
             progress.reports.filter { $0.revision >= mirror.revision }
                 .flatMap(\.finishedOffsetsPartitions))
     }
 
-    /// Returns the change that makes a topic writable. The change records, for each partition, the offset at which the
-    /// records that were copied from the source end.
+    /// Returns the metadata change that completes a topic's failover and makes the topic writable. The change records,
+    /// for each partition, the offset at which the records that were copied from the source end.
     private func finishFailover(of topic: MirroredTopic, _ reports: [ClusterMirrorReport.Partition])
         -> TopicChange
     {
         var (topic, failure) = (topic, topic.state.failure)
-        // A cancelled failback is not a failover. The topic lacks the source's newer records, so the failback may be
-        // started again, and the source must not fail back from this topic.
+        // Record no failover epoch if the operator has cancelled a failback. The topic lacks the source's newer
+        // records, so the failback may be started again. The source cluster must not treat this topic as the result of
+        // a failover.
         if topic.state.partitions.contains(where: \.keepsOwnRecords) {
             topic.state.failoverEpoch = -1
         }
@@ -179,7 +189,7 @@ package struct MirrorPlanner {
                     "Partition \(index) ended at offset \(end), before the cut at offset "
                     + "\(cut.endOffset). Transactions with records in that range are incomplete."
             }
-            // The log ends after the cut if the cut lies inside a batch.
+            // The log ends after the failover cut if the cut lies inside a batch.
             cut.stableOffset = cut.stableOffset < cut.endOffset ? min(cut.stableOffset, end) : end
             (cut.endOffset, cut.failoverMarkerCount) = (end, max(0, report.logEndOffset - end))
             cut.logStartOffset = min(cut.logStartOffset, end)
@@ -192,8 +202,9 @@ package struct MirrorPlanner {
 
     // MARK: Changes of the source
 
-    /// Returns the change that makes the mirrored topics follow the source's topics, partitions and leader epochs, or
-    /// nil if nothing differs. All source brokers must agree on `source` before the change is submitted.
+    /// Returns the change that adapts the mirrored topics to the source cluster's topics, partition counts, leader
+    /// epochs and configs, or nil if nothing differs. All source brokers must agree on `source` before the change is
+    /// submitted.
     ///
     /// - Parameter configs: The configs of the topics whose configs must be compared.
     package func follow(
@@ -237,7 +248,8 @@ package struct MirrorPlanner {
         if added > 0 || lowest < Int64(source.highestLeaderEpoch.rawValue) + Self.epochMarginMin {
             result.minLeaderEpoch = Self.leaderEpoch(above: source)
         }
-        // A failback must not change the topic's retention or compaction before the shared records are verified.
+        // A failback must not change the topic's retention or compaction before the leaders have verified the records
+        // that both clusters share.
         if let configs, state.phase.isCopying {
             result.configs = configChanges(of: topic.name, to: configs).changes
         }
@@ -248,7 +260,8 @@ package struct MirrorPlanner {
         Int32(clamping: Int64(source.highestLeaderEpoch.rawValue) + epochMargin)
     }
 
-    /// The topics whose switch was cancelled or has failed, and whose source topics may still be read-only.
+    /// The topics whose planned failover (`--switch`) was cancelled or has failed. These topics may still be read-only
+    /// in the source cluster, so the mirror must restore their configs there.
     package var topicsToUnfence: [MirroredTopic] {
         mirror.topics.filter {
             !$0.state.replacedConfigs.isEmpty && $0.state.phase != .switching
@@ -256,8 +269,9 @@ package struct MirrorPlanner {
         }
     }
 
-    /// Returns a problem for each source topic that has the read-only configs of a switch, although this mirror has no
-    /// former configs to restore. That happens if the mirrored topic's state was deleted during the switch.
+    /// Returns a problem for each source topic that an earlier planned failover (`--switch`) has left read-only, and
+    /// whose former configs this mirror does not know. That happens if the mirrored topic's state was deleted during
+    /// the planned failover.
     package func problems(withFencesOf configs: [Identifier: SourceTopicConfigs]) -> [String] {
         mirror.topics.filter {
             $0.state.phase == .mirroring && $0.state.replacedConfigs.isEmpty
@@ -268,7 +282,8 @@ package struct MirrorPlanner {
         }
     }
 
-    /// Returns the change that records that the source's topics have their former configs again.
+    /// Returns the metadata change that records that the source cluster's topics are writable again after a cancelled
+    /// planned failover (`--switch`).
     package func finishUnfencing() -> ClusterMirrorChange {
         change(
             topicsToUnfence.map { topic in

@@ -3,7 +3,7 @@ package import InternalRecords
 internal import Metadata
 package import Model
 
-/// A topic of the source, as the source's metadata describes it.
+/// A topic of the source cluster, as the source's metadata describes it.
 package struct SourceTopic: Equatable, Sendable {
     package var id: TopicID
     package var partitionCount = 0
@@ -25,22 +25,26 @@ package struct SourceTopic: Equatable, Sendable {
     }
 }
 
-/// The configs of a topic of the source.
+/// The configs of a topic of the source cluster.
 package struct SourceTopicConfigs: Equatable, Sendable {
     /// The effective value of every config that the source knows.
     package var values: [String: String] = [:]
-    /// The configs that the destination's topic needs as its own configs to behave like the source's topic.
+    /// The names of the configs that must be set explicitly on the destination's topic, so that it behaves like the
+    /// source cluster's topic.
     package var neededNames: Set<String> = []
-    /// The configs that the source's topic sets itself.
+    /// The names of the configs that are set explicitly on the source cluster's topic, rather than inherited from the
+    /// broker.
     package var ownNames: Set<String> = []
-    /// The mirror state of the source's topic, if the source is a Martlet cluster that mirrors or has mirrored it.
+    /// The mirror state that the source cluster stores for this topic. The value is nil unless the source cluster runs
+    /// Martlet and itself mirrors or has mirrored the topic from another cluster.
     package var mirrorState: MirroredTopicState?
 
     package init() {}
 
     package var isFenced: Bool { SwitchFence { values[$0] } != nil }
 
-    /// The topic's own values of the configs that the fence replaces.
+    /// The topic's own values of the configs that a planned failover (`--switch`) overwrites to make the topic
+    /// read-only. A value is nil if the topic does not set the config, or is already read-only.
     package var configsBeforeFence: [MirroredTopicState.ReplacedConfig] {
         SwitchFence.configNames.map {
             .init(name: $0, value: ownNames.contains($0) && !isFenced ? values[$0] : nil)
@@ -53,6 +57,8 @@ package struct MirrorProgress {
     package let reports: [ClusterMirrorReport]
     private var partitions: [PartitionKey: ClusterMirrorReport.Partition] = [:]
 
+    /// Combines the brokers' reports.
+    ///
     /// - Parameter leaderEpoch: Returns the current leader epoch of a partition. Reports of other epochs are ignored.
     package init(_ reports: [ClusterMirrorReport], leaderEpoch: (PartitionKey) -> LeaderEpoch?) {
         self.reports = reports
@@ -66,7 +72,8 @@ package struct MirrorProgress {
         partitions[PartitionKey(topic, Int32(index))]
     }
 
-    /// Returns the current time and the time of the mirror's newest cut, both by the clock of the mirror's coordinator.
+    /// Returns the current time and the time of the mirror's newest failover cut, both by the clock of the mirror's
+    /// coordinator.
     ///
     /// - Parameter localTime: The current time, which is used only if the coordinator has not reported its own time.
     func coordinatorClock(of mirror: ClusterMirror, localTime: Timestamp)

@@ -1,8 +1,8 @@
 package import InternalRecords
 package import Model
 
-/// The state machine that determines which of two sites owns a topic, and whether a command may change the direction
-/// of its mirror (decision 0502).
+/// The state machine that determines which of two clusters (sites) owns a topic, and whether a command may change the
+/// direction of its mirror (decision 0502).
 ///
 /// Neither site stores this state. The state is derived from the mirror states and the log end offsets of both sites.
 ///
@@ -13,13 +13,13 @@ package import Model
 /// A start in the former source is a *failback*. A start in the site that has failed over *resumes* the mirror, for
 /// example after a drill. In both cases the starting site sets aside the records that it has written since the cut.
 package enum TopicOwnership: Equatable {
-    /// The sites share no records.
+    /// The topics of the two clusters have no records in common.
     case unrelated
-    /// The other site's topic is a read-only copy of the topic in `source`.
+    /// The cluster `source` owns the topic, and the other cluster has a read-only copy.
     case mirroring(source: Site)
-    /// The former source has taken no write since the cut.
+    /// The topic has failed over, and the former source cluster has no records beyond the offsets of the failover.
     case failedOver(Failover)
-    /// The former source has records beyond the cut.
+    /// The topic has failed over, but the former source cluster has records beyond the offsets of the failover.
     case diverged(Failover)
 
     package enum Site: Sendable {
@@ -28,13 +28,13 @@ package enum TopicOwnership: Equatable {
         case remote
     }
 
-    /// The state of the topic in one site.
+    /// The state of the topic in one of the two clusters.
     package struct Observation {
         let clusterID: String
         let topicID: UUID
         let mirrorState: MirroredTopicState?
         let logEnds: [Int64]
-        /// True if the topic has the read-only configs of a switch.
+        /// True if the topic has the read-only configs of a planned failover (`--switch`).
         let isFenced: Bool
 
         package init(
@@ -54,20 +54,20 @@ package enum TopicOwnership: Equatable {
         }
     }
 
-    /// The latest failover between the two sites.
+    /// The latest failover of the topic between the two clusters.
     package struct Failover: Equatable {
-        /// The site that the failover has made writable.
+        /// The cluster in which the failover has made the topic writable.
         package let promoted: Site
-        /// The mirror state of the promoted site.
+        /// The topic's mirror state in the cluster that the failover has made writable.
         let state: MirroredTopicState
-        /// The number of offsets that only the local site has.
+        /// The number of offsets in the topic that only the local cluster has.
         package let localWrites: Int64
-        /// The number of offsets that only the remote site has.
+        /// The number of offsets in the topic that only the remote cluster has.
         package let remoteWrites: Int64
-        /// True if the former source is still read-only because of a switch.
+        /// True if the former source is still read-only because of a planned failover (`--switch`).
         let isSourceFenced: Bool
 
-        /// The end of the records that both sites share in a partition.
+        /// Returns the end offset of the records that both clusters have in one partition.
         func sharedEnd(ofPartition index: Int) -> Int64 { state.sharedRange(of: index).end }
     }
 
@@ -75,15 +75,16 @@ package enum TopicOwnership: Equatable {
     package enum StartDecision: Equatable {
         /// The local topic is already a copy of the remote topic.
         case keep
-        /// The sites share no records, so the local topic must be empty.
+        /// The two topics have no records in common, so the mirror can start only if the local topic is empty.
         case adoptIfEmpty
-        /// The local topic is aligned with the remote topic.
+        /// The mirror can start after it has truncated the local topic to the records that both clusters share.
         case align(Failover)
-        /// The alignment would set aside records, and the operator has not agreed to that.
+        /// Starting the mirror would remove (set aside) records that only the local topic has, and the operator has not
+        /// agreed to that.
         case requireConsent(Failover)
-        /// The remote topic is a copy of the local topic.
+        /// The command is rejected, because the remote topic is a copy of the local topic.
         case rejectCycle
-        /// The remote topic is read-only, so neither site would accept writes.
+        /// The command is rejected, because the remote topic is read-only, so neither cluster would accept writes.
         case rejectFencedSource
     }
 
@@ -106,14 +107,16 @@ package enum TopicOwnership: Equatable {
         _ state: MirroredTopicState, promoted: Site, local: Observation, remote: Observation
     ) {
         let (new, former) = promoted == .local ? (local, remote) : (remote, local)
-        // A read-only topic still receives the abort markers of transactions that have no records.
+        // Do not count the offsets that the former source has appended while it was read-only. These offsets are only
+        // the abort markers of transactions that have no records.
         let isFenced = state.wasSwitched && former.isFenced
         var (newWrites, formerWrites): (Int64, Int64) = (0, 0)
         for index in 0..<max(new.logEnds.count, former.logEnds.count) {
             let newEnd = index < new.logEnds.count ? new.logEnds[index] : 0
             let formerEnd = index < former.logEnds.count ? former.logEnds[index] : 0
             let (recorded, markerCount) = state.sharedRange(of: index)
-            // If a site has lost records below the cut, the shared records end at that site's log end offset.
+            // If one cluster has lost records below the offset of the failover, the records that both clusters share
+            // end at that cluster's log end offset.
             let shared = min(recorded, newEnd, formerEnd)
             newWrites.addSaturating(newEnd - shared - min(markerCount, max(0, newEnd - recorded)))
             formerWrites.addSaturating((isFenced ? min(formerEnd, recorded) : formerEnd) - shared)
@@ -125,7 +128,7 @@ package enum TopicOwnership: Equatable {
         self = formerWrites > 0 ? .diverged(failover) : .failedOver(failover)
     }
 
-    /// Decides a command that makes the local topic a copy of the remote topic.
+    /// Returns the decision on a `--start` command, which makes the local topic a copy of the remote topic.
     ///
     /// - Parameter isConfirmed: True if the operator has agreed that the command sets aside records.
     package func start(isConfirmed: Bool) -> StartDecision {
@@ -141,12 +144,13 @@ package enum TopicOwnership: Equatable {
 }
 
 extension MirroredTopicState {
-    /// Returns the end of the records that a stopped topic shares with its former source in one partition, and the
-    /// number of markers that the failover has appended there.
+    /// Returns the end of the records that a partition shares with its former source after a failover. Also returns the
+    /// number of transaction markers that the failover has appended to the partition.
     fileprivate func sharedRange(of index: Int) -> (end: Int64, markerCount: Int64) {
         guard index < partitions.count else { return (0, 0) }
         let cut = partitions[index]
-        // A cancelled alignment has no failover epoch, and its log ends with the site's own records.
+        // A topic has no failover epoch if its failback was cancelled. Its log then ends with records that this cluster
+        // has written itself, so the shared records end at `sharedEndOffset`.
         guard failoverEpoch >= 0 else { return (cut.sharedEndOffset, 0) }
         return (cut.endOffset, max(0, cut.failoverMarkerCount))
     }

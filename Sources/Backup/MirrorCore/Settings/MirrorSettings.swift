@@ -104,7 +104,8 @@ package struct MirrorSettings {
             .list("mirror.topic.properties.exclude", "Topic configs that are not copied.")),
     ]
 
-    /// The topic configs that describe the hardware and the policies of a cluster rather than a topic's records.
+    /// The name prefixes of the topic configs that the mirror never copies. These configs describe a cluster's hardware
+    /// and policies rather than a topic's records.
     private static let localConfigPrefixes = [
         "min.insync.replicas", "unclean.leader.election.enable", "flush.",
         "file.delete.delay.ms", "deletion.protection.enable", "message.format.version",
@@ -164,7 +165,7 @@ package struct MirrorSettings {
         groups.included.matches(name) && !groups.excluded.matches(name)
     }
 
-    /// Returns true if the destination's topics follow the source's value of a topic config.
+    /// Returns true if the mirror copies a topic config from the source cluster's topics to the destination's topics.
     package func copies(config name: String) -> Bool {
         let record = ConfigRecord(resourceType: 0, resourceName: "", name: name, value: nil)
         return record.adapted(toReplicationFactor: 1) != nil
